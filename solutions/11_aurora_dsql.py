@@ -88,7 +88,8 @@ with connect() as session:
     print(session.execute("select current_user, now()").fetchone())
 
 # %% [markdown]
-# That's it: no engine version, no instance class, no login, no second endpoint for readers.
+# That's it: no engine version, no instance class, no login, no second endpoint for readers. (On AWS, you get a
+# dialect of PostgreSQL 16. Choosing a newer version is still a preview [10.24].)
 #
 # The old shop, on Aurora, sets up its hall with these three statements, in **one transaction**: all of them, or none.
 
