@@ -10,9 +10,7 @@
 #       - name every line on an Aurora bill, and say what makes it grow
 #       - measure what a piece of SQL costs in page reads and log writes
 #       - compute when I/O-Optimized gets cheaper than Standard, and say what moves that point
-#       - recognize the surprises that real people found on their bills, before you find them on yours
-#       - price a plan before you build it, and defend it with numbers
-#     when_late: Skip 09.4 and 09.9. Nothing else depends on them.
+#     when_late: Skip 09.4. Nothing else depends on it.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -37,7 +35,6 @@ import time
 import boto3
 import matplotlib.pyplot as plt
 import psycopg
-from IPython.display import HTML, display
 
 from aurora_lab import lab
 
@@ -59,7 +56,7 @@ add("parcels-2", size="db.r6g.large")
 
 # %% [markdown]
 # Here's your first meter. `billed` runs SQL on the writer, and returns what it costs: page reads and log writes. Both
-# come from PostgreSQL's own statistics.
+# come from PostgreSQL's own statistics. Each call opens a new connection.
 
 # %%
 cluster = rds.describe_db_clusters(DBClusterIdentifier="parcels")["DBClusters"][0]
@@ -94,7 +91,6 @@ print("page reads and log writes to create a table:", made)
 # | storage, Standard | 0.10 | GB-month | [8.1] |
 # | I/O, Standard | 0.20 | **million** | [8.4] |
 # | storage, I/O-Optimized | 0.225 | GB-month | [8.2] |
-# | I/O, I/O-Optimized | 0 | | [8.4] |
 #
 # Standard and I/O-Optimized are two ways to be billed. Section 7 compares them; until then, everything is Standard. A
 # GB-month is one GB stored for a month, and a month has 730 hours.
@@ -158,9 +154,8 @@ lab.check("09.1")
 #
 # ## 2 · What is a write?
 #
-# Aurora bills you for log that's made durable, in units of **4 KB** [8.31]. It never bills for writing pages, because
-# instances don't send any [8.31]. (`billed` takes the larger of two numbers: how often the log was written, or how many
-# 4 KB units its bytes fill.)
+# Aurora bills you for the log that it makes durable, in units of **4 KB**. It never bills for writing pages, because
+# instances don't send any [8.31].
 
 # %% [markdown]
 # A scanner has read 300 parcels. Each is a row of about 60 bytes. You can commit each row on its own, or all of them in
@@ -210,10 +205,8 @@ print("single:", single, "batch:", batch, "dollars a month:", month)
 lab.check("09.2")
 
 # %% [markdown]
-# A 60-byte commit costs a full unit, and a unit has room for 4 KB. Rows that are committed together share units. On a
-# busy system, commits that arrive at the same moment may also share one [8.31].
-#
-# So the bytes are the same, but the bill isn't. If you only count bytes, you'll guess wrong.
+# A 60-byte commit costs a full 4 KB unit. Rows that are committed together share units, and on a busy system, so may
+# commits that arrive at the same moment [8.31]. The bytes are the same, but the bill isn't.
 
 # %% [markdown] tags=["instructor"]
 # **09.2, 5 minutes.** Ask what batches cost in return: if you crash halfway, you scan again. That trade-off is theirs
@@ -288,9 +281,8 @@ lab.check("09.3")
 # %% [markdown]
 # (Why fewer reads than the table has pages? Each scan finds part of the table in the cache.)
 #
-# That was a 23 MB table and one missing index. It gets worse. One vendor's blog describes a single call that went
-# through 287,431 pages, for the same reason [8.52]. And on another team's cluster, about 9,700 billed I/Os a second
-# added up to $5,104 a month, for I/O alone (2026-07) [8.50].
+# That was a 23 MB table and one missing index. On one team's cluster, about 9,700 billed I/Os a second added up to
+# $5,104 a month, for I/O alone (2026-07) [8.50].
 #
 # No slow-query log shows you this. The metric to watch is `VolumeReadIOPs`: billed reads for the whole volume, per 5
 # minutes. The instance's `ReadIOPS` is **not** what you pay for [8.33].
@@ -417,9 +409,8 @@ lab.check("09.5")
 # %% [markdown]
 # ## 6 · Your own bill
 #
-# Everything you did was measured: instance hours, GB, page reads, log writes. The next cell waits until CloudWatch,
-# AWS's monitoring service, has the I/Os. (They arrive every 5 lab minutes, so the newest are missing.) Then it shows
-# you the quantities, without prices.
+# Everything you did was measured. The next cell waits until CloudWatch, AWS's monitoring service, has the I/Os, and
+# shows you the quantities, without prices.
 
 
 # %%
@@ -432,6 +423,7 @@ def quantities():
         if "page reads" in used and "log writes" in used:
             break
         time.sleep(0.5)
+    used.setdefault("db.r6g.xlarge", 0.0)
     for name in ("page reads", "log writes"):
         used[name] = round(1_000_000 * used.get(name, 0))
     return used
@@ -485,20 +477,6 @@ lab.check("09.6")
 lab.bill("parcels")
 
 # %% [markdown]
-# And here's what you did to the volume, as CloudWatch saw it, with one point per lab minute: the load, the index, and
-# what you dropped. (In the lab, a new volume starts at about 25 MB: PostgreSQL's own tables.)
-
-# %%
-found = lab.bill("parcels")
-points = found.metered.usage.volume.points[:-1]  # the last one only marks the end
-figure, axes = plt.subplots(figsize=(7.5, 2.6), layout="constrained")
-at, megabytes = zip(*((h * 60, gb * 1024) for h, gb in points), strict=True)
-axes.step(list(map(float, at)), list(map(float, megabytes)), where="post")
-axes.set(xlabel="lab minutes", ylabel="MB billed")
-axes.set_ylim(0)
-plt.show()
-
-# %% [markdown]
 # ## 7 · Standard or I/O-Optimized?
 #
 # I/O-Optimized doesn't charge for I/O. But its instances cost 1.30 times as much [8.19], and its storage 2.25 times as
@@ -523,9 +501,8 @@ choice = "c"
 lab.predict("09.7", choice)
 
 # %% [markdown]
-# Here are three clusters. The first two numbers are dollars an hour for all instances, Standard and I/O-Optimized; the
-# third is GB. A `db.r6g.2xlarge` costs 1.038 and 1.349 dollars (2026-07) [8.16] [8.19]. An ACU is a unit of serverless
-# capacity; an ACU-hour costs 0.12 and 0.16 (2026-07, from the price list; some AWS pages say 0.156) [8.3].
+# Here are three clusters: dollars an hour for all instances on Standard, the same on I/O-Optimized, and GB (2026-07)
+# [8.16] [8.19]. The third is serverless, and is billed in ACUs, as in lesson 06 [8.3].
 
 # %%
 CLUSTERS = {
@@ -574,56 +551,20 @@ print(*zip(CLUSTERS, crossings, shares, strict=True), sep="\n")
 lab.check("09.7")
 
 # %% [markdown]
-# Do you believe it? The next two cells find the break-even point without the formula. They price the first cluster line
-# by line, with more and more I/O, and plot both bills.
+# Do you believe it? Here are both bills for the first cluster, with more and more I/O. They should cross at your line.
 
 # %%
-from dataclasses import replace
-from pathlib import Path
-
-from aurora_lab.models.billing import Curve, bill
-from aurora_lab.models.plan import read_plan
-from aurora_lab.models.price_book import price_book
-
-SHOP = """[cluster]
-storage_gb = 150
-instances = [ { class = "db.r6g.2xlarge", count = 2 } ]
-page_reads = %d
-"""
-BILLIONS = [n / 10 for n in range(0, 46, 3)]
-
-
-# %%
-def priced(billions):
-    """The bills for a month, Standard and I/O-Optimized."""
-    usage = read_plan(SHOP % (billions * 10**9)).cluster
-    both = usage, replace(usage, io_optimized=Curve.constant(1))
-    return [float(bill(price_book(), each, 0, MONTH).total) for each in both]
-
-
+hourly, hourly_optimized, gb = CLUSTERS["two r6g.2xlarge, 150 GB"]
+billions = [0, 4.5]
+standard = [hourly * MONTH + gb * STORAGE + n * 1e9 * IO for n in billions]
+optimized = [hourly_optimized * MONTH + gb * STORAGE_OPTIMIZED] * 2
 figure, axes = plt.subplots(figsize=(7.5, 3.4), layout="constrained")
-standard, optimized = zip(*map(priced, BILLIONS), strict=True)
-axes.plot(BILLIONS, standard, "o-", ms=3, color="#c4622d", label="Standard")
-axes.plot(BILLIONS, optimized, "s--", ms=3, color="#3867b8", label="I/O-Optimized")
+axes.plot(billions, standard, "-", color="#c4622d", label="Standard")
+axes.plot(billions, optimized, "--", color="#3867b8", label="I/O-Optimized")
 if isinstance(crossings[0], int | float):
-    axes.axvline(crossings[0] / 10**9, color="#6b7280", linewidth=1, label="your formula")
+    axes.axvline(crossings[0] / 1e9, color="#6b7280", linewidth=1, label="your formula")
 axes.set(xlabel="billion I/Os a month", ylabel="dollars a month", ylim=(0, 2700))
 axes.legend(loc="lower right")
-plt.show()
-
-# %% [markdown]
-# What moves the break-even point? Each bar shows how much more I/O-Optimized costs, and for what.
-
-# %%
-figure, axes = plt.subplots(figsize=(7.5, 2.4), layout="constrained")
-for name, (hourly, hourly_optimized, gb) in CLUSTERS.items():
-    compute = (hourly_optimized - hourly) * MONTH
-    storage = gb * (STORAGE_OPTIMIZED - STORAGE)
-    axes.barh(name, compute, color="#3867b8")
-    axes.barh(name, storage, left=compute, color="#2f9e77")
-axes.legend(["instances", "storage"], loc="lower right")
-axes.set_xlabel("I/O spend at break-even, dollars a month")
-axes.invert_yaxis()
 plt.show()
 
 # %% [markdown]
@@ -631,12 +572,55 @@ plt.show()
 # dollars an ACU-hour, and the more you store, the higher it gets [8.37]. Some people pay for I/O-Optimized without
 # needing it: in one report, 124 of 179 clusters were on it, and only 9 needed it [8.53].
 #
-# You can go back to Standard at any time, but you can switch to I/O-Optimized only once every 30 days [8.39]. And it's
-# not just about billing: the tiered cache of Optimized Reads, which also keeps pages on the instance's own NVMe disk,
-# needs I/O-Optimized [8.41].
+# You can go back to Standard at any time, but you can switch to I/O-Optimized only once every 30 days [8.39].
 
 # %% [markdown]
-# ## 8 · Four surprises
+# That's the lesson. Three optional exercises follow, and each stands on its own. If you only have time for one, take
+# 09.10, where you price a plan before you build it. Otherwise, skip to **Clean up**.
+
+# %% [markdown]
+# ## 8 · If you have time: the tool says so
+#
+# Someone wrote a cost calculator. For one `db.r6g.large` on Standard, with nothing stored, it says $246.74 a month
+# (2026-09). It has two mistakes, and each was found in a real tool [8.61].
+
+# %%
+DESIGNS = [  # $ an hour per instance on Standard, how many, GB, I/Os, I/O-Optimized?
+    (0.26, 1, 0, 0, False),
+    (0.26, 2, 100, 500_000_000, False),
+    (0.26, 2, 100, 500_000_000, True),
+    (0.519, 1, 2_000, 9_000_000_000, True),
+]
+
+# %% [markdown]
+# ### 09.8 Find the mistakes
+#
+# Fix the function. An I/O-Optimized instance costs 1.30 times as much as a Standard one [8.19].
+
+
+# %% exercise="09.8"
+def monthly(hourly, count, gb, ios, optimized):
+    compute = hourly * 1.30 * count * MONTH
+    storage = gb * (STORAGE_OPTIMIZED if optimized else STORAGE)
+    return compute + storage + ios * IO
+
+
+### BEGIN SOLUTION
+def monthly(hourly, count, gb, ios, optimized):
+    compute = hourly * (1.30 if optimized else 1) * count * MONTH
+    storage = gb * (STORAGE_OPTIMIZED if optimized else STORAGE)
+    return compute + storage + (0 if optimized else ios * IO)
+
+
+### END SOLUTION
+totals = [monthly(*each) for each in DESIGNS]
+print(*totals)
+
+# %% check="09.8"
+lab.check("09.8")
+
+# %% [markdown]
+# ## 9 · If you have time: four surprises
 #
 # - **A** takes a 500 GB snapshot every day and keeps each one for three years, so now there are 1,095. Little changes
 #   from day to day.
@@ -693,6 +677,13 @@ lab.check("09.9")
 # Here are the complete bills, as the lab prices them. We made up the instances; you'll find them in the code.
 
 # %%
+from IPython.display import HTML, display
+
+from aurora_lab.models.billing import bill
+from aurora_lab.models.plan import read_plan
+from aurora_lab.models.price_book import price_book
+from aurora_lab.view.bill_picture import bill_image
+
 TEAMS = {
     "A": 'storage_gb = 500\ninstances = [{class = "db.r6g.xlarge", count = 2}]\n'
     "snapshots = [{gb = 500, count = 1095}]",
@@ -703,9 +694,6 @@ TEAMS = {
 DATED = "name = '{}'\ndate = 2026-12-01\n[cluster]\n{}\n"
 plans = [read_plan(DATED.format(name, text)).cluster for name, text in TEAMS.items()]
 bills = [bill(price_book(), usage, 0, MONTH) for usage in plans]
-
-from aurora_lab.view.bill_picture import bill_image
-
 display(HTML(bill_image(bills)))
 
 # %% [markdown]
@@ -718,7 +706,7 @@ display(HTML(bill_image(bills)))
 # (0.5 ACU alone, all month, is 43.80 (2026-07) [8.58].) And a stopped cluster starts itself again after 7 days [8.59].
 
 # %% [markdown]
-# ## 9 · Your plan
+# ## 10 · If you have time: your plan
 #
 # You can describe what you want to run, and get a price before you build it. `aurora-lab bill --example` prints
 # everything you can put in a plan:
@@ -739,6 +727,12 @@ display(HTML(bill_image(bills)))
 
 
 # %%
+from pathlib import Path
+
+from aurora_lab.models.billing import bill
+from aurora_lab.models.plan import read_plan
+from aurora_lab.models.price_book import price_book
+
 FOLLOWS = """serverless = [
   { count = 2, capacity = [[0, 1], [8, 8], [18, 1]], repeat_hours = 24 } ]
 """
@@ -791,47 +785,9 @@ lab.check("09.10")
 # Your plan leaves out discounts. Reserved instances run for one or three years, and don't cover serverless [8.42].
 # Database Savings Plans (since 2025-12) run for one year, and cover serverless and the newest families, but not r6g
 # [8.43].
-
-# %% [markdown]
-# ## If you have time: the tool says so
 #
-# (If you don't, skip to "Clean up".) Someone wrote a cost calculator. For one `db.r6g.large` on Standard, with nothing
-# stored, it says $246.74 a month (2026-09). It has two mistakes, and each was found in a real tool [8.61].
-
-# %%
-DESIGNS = [  # $ an hour per instance on Standard, how many, GB, I/Os, I/O-Optimized?
-    (0.26, 1, 0, 0, False),
-    (0.26, 2, 100, 500_000_000, False),
-    (0.26, 2, 100, 500_000_000, True),
-    (0.519, 1, 2_000, 9_000_000_000, True),
-]
-
-# %% [markdown]
-# ### 09.8 Find the mistakes
-#
-# Fix the function. An I/O-Optimized instance costs 1.30 times as much as a Standard one [8.19].
-
-
-# %% exercise="09.8"
-def monthly(hourly, count, gb, ios, optimized):
-    compute = hourly * 1.30 * count * MONTH
-    storage = gb * (STORAGE_OPTIMIZED if optimized else STORAGE)
-    return compute + storage + ios * IO
-
-
-### BEGIN SOLUTION
-def monthly(hourly, count, gb, ios, optimized):
-    compute = hourly * (1.30 if optimized else 1) * count * MONTH
-    storage = gb * (STORAGE_OPTIMIZED if optimized else STORAGE)
-    return compute + storage + (0 if optimized else ios * IO)
-
-
-### END SOLUTION
-totals = [monthly(*each) for each in DESIGNS]
-print(*totals)
-
-# %% check="09.8"
-lab.check("09.8")
+# And the storage type isn't just about billing: the tiered cache of Optimized Reads, which also keeps pages on the
+# instance's own NVMe disk, needs I/O-Optimized [8.41].
 
 # %% [markdown]
 # ## Clean up
