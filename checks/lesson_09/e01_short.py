@@ -2,8 +2,8 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.billing import MINIMUM_HOURS
 
-from ..looks import cluster_of, writer_of
-from .looks import CLUSTER, near, number
+from ..looks import cluster_of, number, writer_of
+from .looks import CLUSTER, RIGHT, near, stands_for
 
 SIZE = "db.r6g.xlarge"
 
@@ -22,11 +22,11 @@ _REMOVE = 'remove("parcels-3")\n'
     wrong={
         "never-there": Wrong(
             "minutes = 10\n",
-            "That's what the rule says. Now see it happen: add the instance, remove it, and read the bill.",
+            "That's what the rule says. Now see it happen: add one of this class, remove it, and read the bill.",
         ),
         "still-there": Wrong(
             _ADD + 'minutes = 60 * hours("db.r6g.xlarge")\n',
-            "It's still running, and every minute is billed. Remove it first: only then is the total known.",
+            "Every minute is billed until it's gone, and only then is the total known. `remove` deletes it, and waits.",
             _REMOVE,
         ),
         "its-life": Wrong(
@@ -58,9 +58,8 @@ def check_short(region: RegionView, evidence: Evidence) -> Passed:
         if span.size == SIZE
     ]
     if not spans:
-        told = evidence.get("minutes")
         raise Mistake(
-            "never-there" if isinstance(told, int | float) and told else "not-begun",
+            "never-there" if evidence.get("minutes") == 60 * MINIMUM_HOURS else "not-begun",
             f"The cluster has never had an instance of class {SIZE}.",
             f"One that existed and has been deleted. Its class is {SIZE}.",
             f'Add one, and name its class: `add("parcels-3", size="{SIZE}")`. Then remove it, and read the bill.',
@@ -71,18 +70,16 @@ def check_short(region: RegionView, evidence: Evidence) -> Passed:
     told = number(evidence, "minutes")
     right = float(60 * sum(span.billed(metered.start, metered.end) for span in spans))
     lived = float(60 * sum((span.end or metered.end) - span.start for span in spans))
-    if not near(told, right, 0.02):
-        seen, expected = f"`minutes` is {told:.4g}.", "The minutes billed for this class."
-        if near(told * 60, right, 0.02):
-            raise Mistake("in-hours", seen, expected)
-        if told < float(60 * MINIMUM_HOURS):
+    each = "" if len(spans) == 1 else f" You created {len(spans)}, and each counts for at least 10."
+    found = stands_for(told, right, {"in-hours": right / 60})
+    if found != RIGHT and not near(told, right, 0.02):
+        seen, expected = f"`minutes` is {told:.4g}.{each}", "All minutes billed for this class."
+        if found == "in-hours":
+            raise Mistake(found, seen, expected)
+        if 0 < told < float(60 * MINIMUM_HOURS):
             raise Mistake("its-life", seen, expected)
         raise Mistake(
-            "other-minutes",
-            seen,
-            expected,
-            'Read the bill after the instance is gone: `hours("db.r6g.xlarge")`.',
+            "other-minutes", seen, expected, f'Read the bill now that it\'s gone: `60 * hours("{SIZE}")`.'
         )
     there = f"{lived:.1f}" if lived >= 0.1 else "less than 0.1"
-    each = "" if len(spans) == 1 else f" You created {len(spans)}, and each counts for at least 10."
     return Passed(f"It existed for {there} lab minutes, and {right:.1f} are billed.{each}")

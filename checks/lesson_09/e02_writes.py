@@ -1,16 +1,15 @@
-from collections import Counter
-
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import MILLION, MONTH_SECONDS, amounts, dollars, io_price, near, number, rows
+from .looks import MILLION, MONTH_SECONDS, RIGHT, amounts, dollars, io_price, metered, rows, stands_for
 
 SCANS = 300
+LEAST_WRITES = 4
+"""The log of 300 scans has more than 16 KB."""
 
 _SINGLE = 'reads, single = billed(*scans("single"))\n'
 _BATCH = 'reads, batch = billed("begin", *scans("batch"), "commit")\n'
 _MONTH = 'month = {"single": single * 730 * 3600 * IO, "batch": batch * 730 * 3600 * IO}\n'
-_NO_SCANS = 'billed("truncate scan")\n'
 
 
 @exercise(
@@ -27,26 +26,22 @@ _NO_SCANS = 'billed("truncate scan")\n'
     wrong={
         "committed-each": Wrong(
             _SINGLE + 'reads, batch = billed(*scans("batch"))\n' + _MONTH,
-            "Without `begin` and `commit` around them, each statement is its own transaction, and both ways are the "
-            "same.",
-            _NO_SCANS,
+            "Each statement was its own transaction. `begin` and `commit` have to be in the same call of `billed` as "
+            "the scans, because each call opens a new connection.",
         ),
         "one-transaction": Wrong(
             'reads, single = billed("begin", *scans("single"), "commit")\n' + _BATCH + _MONTH,
-            "The `single` scans ran in one transaction, too. Leave out `begin` and `commit` for these.",
-            _NO_SCANS,
+            "These scans are meant to be committed one by one. That's what `billed` does without `begin` and `commit`.",
         ),
         "one-second": Wrong(
             _SINGLE + _BATCH + 'month = {"single": single * IO, "batch": batch * IO}\n',
             "That's what one second costs. A month has 730 hours of 3,600 seconds.",
-            _NO_SCANS,
         ),
         "a-million-each": Wrong(
             _SINGLE
             + _BATCH
             + 'month = {"single": single * 730 * 3600 * 0.20, "batch": batch * 730 * 3600 * 0.20}\n',
             "That price is for a million I/Os, and you used it for one. `IO` is the price of one.",
-            _NO_SCANS,
         ),
     },
     variables=("single", "batch", "month"),
@@ -60,56 +55,62 @@ _NO_SCANS = 'billed("truncate scan")\n'
     ),
 )
 def check_writes(region: RegionView, evidence: Evidence) -> Passed:
-    """Rows of both ways, and in how many transactions they came; then the price."""
-    found = Counter[tuple[str, str]]()
-    for way, transaction, count in rows(region, "select way, xmin::text, count(*) from scan group by 1, 2"):
-        found[str(way), str(transaction)] = int(count)
-    alone = sum(1 for (way, _), count in found.items() if way == "single" and count == 1)
-    largest = max((count for (way, _), count in found.items() if way == "batch"), default=0)
-    if not found:
-        raise Mistake(
-            "no-scans",
-            "The table `scan` is empty.",
-            f"{SCANS} scans each way.",
-            'Start with `billed(*scans("single"))`: it runs the statements, and tells you what they cost.',
-        )
-    if alone < SCANS:
+    """The newest scans of both ways, and in how many transactions they came; then the price."""
+    alone, together = _newest(region, "single"), _newest(region, "batch")
+    if len(alone) < SCANS:
         raise Mistake(
             "one-transaction",
-            f"{alone} of the `single` scans ran in a transaction of their own.",
+            f"The newest {SCANS} `single` scans came in {_transactions(alone)}.",
             f"{SCANS}: every statement is its own transaction.",
         )
-    if largest < SCANS:
+    if len(together) > 1:
         raise Mistake(
-            "committed-each",
-            f"The largest `batch` transaction has {largest} scans.",
+            "committed-each" if len(together) == SCANS else "several-transactions",
+            f"The newest {SCANS} `batch` scans came in {_transactions(together)}.",
             f"One transaction with all {SCANS}.",
+            "Put one `begin` before the first scan, and one `commit` after the last.",
         )
-    single, batch = number(evidence, "single"), number(evidence, "batch")
-    if single < SCANS * 0.9 or batch > single / 5:
+    single, batch = metered(evidence, "single"), metered(evidence, "batch")
+    if single < SCANS * 0.9 or not LEAST_WRITES <= batch <= single / 5:
         raise Mistake(
             "not-the-writes",
-            f"`single` is {single:g}, `batch` is {batch:g}.",
+            f"`single` is {single:g}, `batch` is {batch:g}. That's not what these scans wrote.",
             "The log writes for each way.",
-            "`billed` returns two numbers, page reads and log writes. Keep the second.",
+            "Did you keep the second of the two numbers that `billed` returns? And is `batch` from one call with "
+            "`begin`, all the scans, and `commit`?",
         )
     month = amounts(evidence, "month", "single", "batch")
     for way, writes in (("single", single), ("batch", batch)):
         right = writes * MONTH_SECONDS * io_price()
-        seen = f"`month[{way!r}]` is {dollars(month[way])}."
-        expected = f"{writes:g} writes a second, for 730 hours, at ${io_price() * MILLION:.2f} per million."
-        if near(month[way], writes * io_price()):
-            raise Mistake("one-second", seen, expected)
-        if near(month[way], right * MILLION):
-            raise Mistake("a-million-each", seen, expected)
-        if not near(month[way], right):
+        slips = {"one-second": right / MONTH_SECONDS, "a-million-each": right * MILLION}
+        if (found := stands_for(month[way], right, slips)) != RIGHT:
             raise Mistake(
-                "other-price",
-                seen,
-                expected,
+                found,
+                f"`month[{way!r}]` is {dollars(month[way])}.",
+                f"{writes:g} writes a second, for 730 hours, at ${io_price() * MILLION:.2f} per million.",
                 "A month has 730 × 3600 seconds, and `IO` is the price of one I/O.",
             )
     return Passed(
         f"{single:g} log writes one by one, {batch:g} together: {dollars(month['single'])} or "
         f"{dollars(month['batch'])} a month."
     )
+
+
+def _newest(region: RegionView, way: str) -> list[int]:
+    """How many scans each transaction of the newest try had; earlier tries are still in the table. Raises Mistake."""
+    query = f"select xmin::text::bigint, count(*) from scan where way = '{way}' group by 1 order by 1 desc"
+    sizes = list[int]()
+    for _, count in rows(region, query):
+        sizes.append(int(count))
+        if sum(sizes) >= SCANS:
+            return sizes
+    raise Mistake(
+        "no-scans",
+        f"The table `scan` has {sum(sizes)} `{way}` scans.",
+        f"{SCANS} scans each way.",
+        f'`scans("{way}")` only makes the statements. `billed` runs them, and tells you what they cost.',
+    )
+
+
+def _transactions(sizes: list[int]) -> str:
+    return "one transaction" if len(sizes) == 1 else f"{len(sizes)} transactions"

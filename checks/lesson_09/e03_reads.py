@@ -3,7 +3,19 @@ import re
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import MONTH_SECONDS, dollars, indexes, io_price, near, number, rebuilt, rows
+from ..looks import number
+from .looks import (
+    MONTH_SECONDS,
+    RIGHT,
+    dollars,
+    indexes,
+    io_price,
+    metered,
+    rebuilt,
+    rows,
+    stands_for,
+    too_small,
+)
 
 LEAST_READS = 100
 """By more pages than this, the loaded table exceeds the cache."""
@@ -36,12 +48,13 @@ _NO_INDEX = (
     wrong={
         "no-index": Wrong(
             _BEFORE + _AFTER + _SAVED,
-            "Asking again doesn't help: a table that doesn't fit in the cache is fetched again each time. The query "
-            "needs an index.",
+            "A table that doesn't fit in the cache is fetched again each time. The query needs an index. Create it "
+            "with `billed(...)`, which also commits it.",
         ),
         "other-column": Wrong(
             _BEFORE + 'billed("create index parcel_delivered on parcel (delivered)")\n' + _AFTER + _SAVED,
-            "There's a new index, but this query can't use it. It needs one on the column in its `where`: the address.",
+            "The query uses none of these. It needs an ordinary index on the column in its `where`: the address. If "
+            "the name `parcel_address` is taken, drop that index first.",
             _NO_INDEX,
         ),
         "other-name": Wrong(
@@ -52,20 +65,20 @@ _NO_INDEX = (
         ),
         "whole-index": Wrong(
             _BEFORE + 'billed("create index parcel_both on parcel (id, address)")\n' + _AFTER + _SAVED,
-            "An index is sorted by its first column, and yours starts with the id. To find an address, PostgreSQL has "
-            "to go through all of it. That's only free while the index happens to be in the cache. Put the address "
-            "first.",
+            "Is the address the first column of your index? An index is sorted by its first column. To find a value "
+            "of any other, PostgreSQL has to go through all of it, and that's only free while it's in the cache.",
             _NO_INDEX,
         ),
         "measured-too-late": Wrong(
             _ON_ADDRESS + "billed(ASK)\n" + _BEFORE + _AFTER + _SAVED,
-            "The index already existed when you measured. Drop it, measure, create it again, and measure once more.",
+            "Did the index already exist when you measured, as it does when you run the cell a second time? Then drop "
+            "it, and run the cell again. And of the two numbers that `billed` returns, keep the first.",
             _NO_INDEX,
         ),
         "more-than-there-is": Wrong(
             "before = 50_000\n" + _ON_ADDRESS + _AFTER + _SAVED,
-            "A scan fetches each page at most once, so that must be the number of parcels, or a guess. Measure it with "
-            "`billed(ASK)`, and keep the first of the two numbers.",
+            "One scan fetches each page at most once. Drop the index, measure with `billed(ASK)`, and keep the first "
+            "of the two numbers.",
             _NO_INDEX,
         ),
         "once-a-second": Wrong(
@@ -88,30 +101,29 @@ _NO_INDEX = (
 )
 def check_reads(region: RegionView, evidence: Evidence) -> Passed:
     """The query uses an index now; it was measured without and with it."""
-    if not rebuilt(region):
+    if not (small := rebuilt(region)):
         _uses_an_index(region, evidence)
-    before, after = number(evidence, "before"), number(evidence, "after")
+    before = metered(evidence, "before")
     if before < LEAST_READS:
-        raise Mistake(
-            "measured-too-late",
-            f"`before` is {before:g} page reads.",
-            "The number from before there was an index.",
-        )
+        seen = f"`before` is {before:g} page reads."
+        if small:
+            raise too_small(seen)
+        raise Mistake("measured-too-late", seen, "The page reads from before there was an index.")
+    after = metered(evidence, "after")
     if after > before / 10:
         raise Mistake(
             "not-after",
             f"`after` is {after:g} page reads, `before` was {before:g}.",
             "The number with the index, from the second run.",
-            "On the first run, the index's own pages have to be fetched. Run it twice.",
+            "Was the index there when you measured? It is now, so run `after, _ = billed(ASK)` twice.",
         )
     saved, right = number(evidence, "saved"), (before - after) * 10 * MONTH_SECONDS * io_price()
-    seen = f"`saved` is {dollars(saved)}."
-    expected = f"{before - after:g} fewer page reads, 10 times a second, for 730 hours."
-    if near(saved, right / 10):
-        raise Mistake("once-a-second", seen, expected)
-    if not near(saved, right):
+    if (found := stands_for(saved, right, {"once-a-second": right / 10})) != RIGHT:
         raise Mistake(
-            "other-price", seen, expected, "The saved page reads × 10 × the seconds in 730 hours × `IO`."
+            found,
+            f"`saved` is {dollars(saved)}.",
+            f"{before - after:g} fewer page reads, 10 times a second, for 730 hours.",
+            "The saved page reads × 10 × the seconds in 730 hours × `IO`.",
         )
     return Passed(f"{before:g} page reads before, {after:g} with the index: {dollars(saved)} less a month.")
 
@@ -138,7 +150,7 @@ def _uses_an_index(region: RegionView, evidence: Evidence) -> None:
         raise Mistake(
             "other-name", f"Indexes of `parcel`: {', '.join(there)}.", "One named `parcel_address`."
         )
-    before = number(evidence, "before")
+    before = metered(evidence, "before")
     if before > pages * 1.1:
         raise Mistake(
             "more-than-there-is",

@@ -1,10 +1,14 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import indexes, numbers, rebuilt
+from .looks import PAIR, indexes, numbers, rebuilt, too_small
 
 ADDRESS, NOTE = "(address", "(note"
 """What follows the method in the definition of an index."""
+LEAST_WRITES = 20
+"""300 new parcels have 120 KB, which is 30 units of log."""
+MANY_READS = 100
+"""With the index on the note, nearly every new row needs a page of its own."""
 
 _WITH = "with_it = billed(*arrivals())\n"
 _WITHOUT = "without = billed(*arrivals())\n"
@@ -29,7 +33,7 @@ _ALL_BACK = (
     wrong={
         "still-there": Wrong(
             _WITH + _WITHOUT,
-            "Nothing has been dropped yet. Find the index with `idx_scan` 0, drop it, and then measure `without`.",
+            "The unused index is still there. Find the one with `idx_scan` 0, drop it, and then measure `without`.",
         ),
         "the-wrong-one": Wrong(
             _WITH + 'billed("drop index parcel_address")\n' + _WITHOUT,
@@ -44,14 +48,20 @@ _ALL_BACK = (
         ),
         "dropped-first": Wrong(
             'billed("drop index parcel_note")\n' + _WITH + _WITHOUT,
-            "Both measurements were made without the index, so there's nothing to compare. Create it again with "
-            "`billed(EXTRA)`, measure, then drop it.",
+            "Was the index already gone when you measured `with_it`, as it is when you run the cell a second time? "
+            "Create it again with `billed(EXTRA)`, measure, then drop it.",
             _ALL_BACK,
         ),
         "measured-too-early": Wrong(
             _WITH + _WITHOUT + 'billed("drop index parcel_note")\n',
-            "The index still existed when you measured `without`. It's gone now, so measure again: "
+            "Did the index still exist when you measured `without`? It's gone now, so measure again: "
             "`without = billed(*arrivals())`.",
+            _ALL_BACK,
+        ),
+        "not-the-arrivals": Wrong(
+            'with_it = billed(ASK)\nbilled("drop index parcel_note")\nwithout = billed(ASK)\n',
+            "300 new parcels write more log than that. Did you measure something else? Create the index again with "
+            "`billed(EXTRA)`, and measure `billed(*arrivals())` before and after you drop it.",
             _ALL_BACK,
         ),
     },
@@ -78,33 +88,45 @@ def check_index(region: RegionView, evidence: Evidence) -> Passed:
     }
     seen = f"Indexes of `parcel`: {', '.join(sorted(there)) or 'none'}."
     expected = "All except the one that nobody has used."
-    if rebuilt(region):
+    if small := rebuilt(region):
         kept = {ADDRESS: True, NOTE: False, "(id": True}
     if not kept[ADDRESS] and not kept[NOTE]:
         raise Mistake("all-gone", seen, expected)
     if not kept[ADDRESS]:
         raise Mistake("the-wrong-one", seen, expected)
     if kept[NOTE]:
-        numbers(evidence, "with_it", 2)  # Else nobody has begun.
+        _measured(evidence, "with_it")  # Else nobody has begun.
         raise Mistake("still-there", seen, expected)
     if not kept["(id"]:
         raise Mistake(
-            "no-key", seen, expected, "The primary key keeps the same parcel from being stored twice."
+            "no-key",
+            seen,
+            expected,
+            "The primary key keeps the same parcel from being stored twice. Bring it back: `alter table parcel add "
+            "primary key (id)`.",
         )
-    costly, cheap = numbers(evidence, "with_it", 2), numbers(evidence, "without", 2)
-    if costly[0] - cheap[0] < 20:
-        raise Mistake(
-            "dropped-first",
-            f"Page reads with the index: {costly[0]:g}, without: {cheap[0]:g}.",
-            "The first measurement includes the index.",
-        )
-    if cheap[0] > costly[0] / 3:  # With the index on the note, nearly every row needs a page of its own.
-        raise Mistake(
-            "measured-too-early",
-            f"Page reads with the index: {costly[0]:g}, without: {cheap[0]:g}.",
-            "The second measurement is from after the index was dropped.",
-        )
+    costly, cheap = _measured(evidence, "with_it"), _measured(evidence, "without")
+    for name, (reads, writes) in (("with_it", costly), ("without", cheap)):
+        if writes < LEAST_WRITES:
+            seen = f"`{name}` has {reads:g} page reads and {writes:g} log writes."
+            raise too_small(seen) if small else Mistake("not-the-arrivals", seen, "What `arrivals()` costs.")
+    if costly[0] - cheap[0] < 20 or cheap[0] > costly[0] / 3:
+        seen = f"Page reads in `with_it`: {costly[0]:g}, in `without`: {cheap[0]:g}."
+        expected = "Many with the index, and few without it."
+        if small:
+            raise too_small(seen)
+        if costly[0] >= MANY_READS:
+            raise Mistake("measured-too-early", seen, expected)
+        if cheap[0] >= MANY_READS:
+            raise Mistake("swapped", seen, expected, "Are the two variables the wrong way around?")
+        raise Mistake("dropped-first", seen, expected)
     return Passed(
         f"300 new rows: {costly[0]:g} page reads and {costly[1]:g} log writes with the index, {cheap[0]:g} and "
         f"{cheap[1]:g} without it."
+    )
+
+
+def _measured(evidence: Evidence, name: str) -> list[float]:
+    return numbers(
+        evidence, name, PAIR, f"Keep both numbers that `billed` returns: `{name} = billed(*arrivals())`."
     )

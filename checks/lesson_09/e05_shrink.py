@@ -5,6 +5,7 @@ from .looks import SMALL_BYTES, rows
 
 UNDELIVERED = 5000
 """Of those that are loaded."""
+COLUMNS = ("id", "address", "delivered", "note")
 
 _DELETE = 'billed("delete from parcel where delivered")\n'
 _RELOAD = "billed(*LOAD)\n"
@@ -50,9 +51,16 @@ _UNDELIVERED = """billed('''insert into parcel select n, 'Lane ' || n * 7919 % 4
         ),
         "lost-parcels": Wrong(
             'billed("delete from parcel where not delivered")\n',
-            "You've removed parcels that haven't been delivered yet. Load them again with `billed(*LOAD)`, then watch "
-            "the `where`.",
+            "Parcels that haven't been delivered yet are missing. Load them again with `billed(*LOAD)`, and keep "
+            "every row `where not delivered`.",
             _UNDELIVERED,
+        ),
+        "old-table-kept": Wrong(
+            'billed("create table kept as select * from parcel where not delivered",\n'
+            '       "alter table parcel rename to old", "alter table kept rename to parcel")\n',
+            "`parcel` is small, but you pay for the whole volume, with every table on it. The space only comes back "
+            "when you drop the large one.",
+            'billed("drop table old")\n' + _RELOAD,
         ),
     },
     prediction=Prediction(
@@ -67,7 +75,7 @@ _UNDELIVERED = """billed('''insert into parcel select n, 'Lane ' || n * 7919 % 4
     ),
 )
 def check_shrink(region: RegionView, _evidence: Evidence) -> Passed:
-    """The table is small and has all that was not delivered."""
+    """The table is small and has all that was not delivered, and no large one is left beside it."""
     query = """
         select count(*) filter (where delivered), count(*) filter (where not delivered and id <= 50000),
                pg_total_relation_size('parcel'),
@@ -77,6 +85,14 @@ def check_shrink(region: RegionView, _evidence: Evidence) -> Passed:
     if rows(region, "select to_regclass('parcel')") == [(None,)]:
         raise Mistake(
             "no-table", "There is no table `parcel`.", "A small one, with every undelivered parcel."
+        )
+    there = rows(region, "select attname::text from pg_attribute where attrelid = 'parcel'::regclass")
+    if lost := [name for name in COLUMNS if (name,) not in there]:
+        raise Mistake(
+            "lost-columns",
+            f"`parcel` has no column `{lost[0]}`.",
+            "Every undelivered parcel, with all of its columns.",
+            "Load the parcels again with `billed(*LOAD)`, and copy them with `select *`.",
         )
     ((delivered, kept, size, vacuums),) = rows(region, query)
     seen = (
@@ -89,8 +105,21 @@ def check_shrink(region: RegionView, _evidence: Evidence) -> Passed:
     if kept < UNDELIVERED:
         raise Mistake("lost-parcels", seen, expected)
     if delivered:
-        raise Mistake("nothing-deleted", seen, expected, "First the `delete`, then the space.")
+        raise Mistake(
+            "nothing-deleted",
+            seen,
+            expected,
+            "Delete the delivered ones, or leave them out of the new table.",
+        )
     if size > SMALL_BYTES:
         # The load has vacuumed once.
         raise Mistake("only-vacuumed" if vacuums > 1 else "only-deleted", seen, expected)
+    others = "select relname::text, pg_total_relation_size(relid) from pg_stat_user_tables order by 2 desc"
+    for name, taken in rows(region, others):
+        if taken > SMALL_BYTES:
+            raise Mistake(
+                "old-table-kept",
+                f"The table `{name}` still takes {taken / 1e6:.1f} MB.",
+                "The space is free again.",
+            )
     return Passed(seen)

@@ -4,9 +4,11 @@ from aurora_lab.models.billing import bill
 from aurora_lab.models.price_book import price_book
 
 from ..looks import cluster_of, writer_of
-from .looks import CLUSTER, MILLION, MONTH, amounts, dollars, io_price, near, price
+from .looks import CLUSTER, MILLION, MONTH, RIGHT, amounts, dollars, io_price, price, stands_for
 
 LARGE, XLARGE = "db.r6g.large", "db.r6g.xlarge"
+HALF_A_DOLLAR = 0.5
+AGAIN = "Run `used = quantities()` again, then your cell."
 
 
 def _sum(
@@ -72,7 +74,7 @@ def _sum(
 def check_sum(region: RegionView, evidence: Evidence) -> Passed:
     """The parts of the bill, from quantities that the region has counted."""
     writer_of(cluster_of(region, CLUSTER))
-    used = amounts(evidence, "used", LARGE, XLARGE, "volume", "page reads", "log writes")
+    used = amounts(evidence, "used", LARGE, XLARGE, "volume", "page reads", "log writes", how=AGAIN)
     metered = region.metered(CLUSTER)
     assert metered is not None, "its writer is there"
     now = {
@@ -80,12 +82,13 @@ def check_sum(region: RegionView, evidence: Evidence) -> Passed:
     }
     for name, quantity in used.items():
         counted = now.get(name, 0.0) * (MILLION if name.endswith(("reads", "writes")) else 1)
-        if not 0 < quantity <= counted * 1.05:
+        # Whoever skipped 09.1 has no hours of the larger class.
+        if not (0 < quantity <= counted * 1.05 or quantity == counted == 0):
             raise Mistake(
                 "other-quantity",
                 f"`used[{name!r}]` is {quantity:g}, but the lab counted {counted:g}.",
                 "The quantities that the lab counted.",
-                "Run `used = quantities()` again, then your cell.",
+                AGAIN,
             )
     mine = amounts(evidence, "mine", "compute", "storage", "I/O")
     one, other, ios = price(f"instance.{LARGE}"), price(f"instance.{XLARGE}"), io_price()
@@ -95,20 +98,22 @@ def check_sum(region: RegionView, evidence: Evidence) -> Passed:
         "I/O": (used["page reads"] + used["log writes"]) * ios,
     }
     slips = {
-        "one-class": ("compute", used[LARGE] * one),
-        "one-price": ("compute", (used[LARGE] + used[XLARGE]) * one),
-        "six-copies": ("storage", 6 * right["storage"]),
-        "a-month-each": ("storage", MONTH * right["storage"]),
-        "a-million-each": ("I/O", right["I/O"] * MILLION),
-        "reads-only": ("I/O", used["page reads"] * ios),
+        "compute": {"one-class": used[LARGE] * one, "one-price": (used[LARGE] + used[XLARGE]) * one},
+        "storage": {"six-copies": 6 * right["storage"], "a-month-each": MONTH * right["storage"]},
+        "I/O": {"a-million-each": right["I/O"] * MILLION, "reads-only": used["page reads"] * ios},
     }
-    for name, (part, slip) in slips.items():
-        if near(mine[part], slip):
-            raise Mistake(name, f"`mine[{part!r}]` is {dollars(mine[part])}.", "Each part at its own price.")
+    if not any(mine.values()):
+        raise Mistake(
+            "all-zero",
+            "Every part of `mine` is 0.",
+            "Each quantity times its price.",
+            "The bill is small, but it isn't 0. If you round, keep the cents.",
+        )
     for part, amount in right.items():
-        if not near(mine[part], amount):
+        rounded_away = mine[part] == 0 and amount < HALF_A_DOLLAR and part != "compute"
+        if not rounded_away and (found := stands_for(mine[part], amount, slips[part])) != RIGHT:
             raise Mistake(
-                "other-sum",
+                found,
                 f"`mine[{part!r}]` is {dollars(mine[part])}.",
                 "Each quantity times its price.",
                 "Compute this part again from `used` and the prices at the top of the lesson.",

@@ -6,7 +6,7 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.billing import BreakEven, break_even
 from aurora_lab.models.price_book import price_book
 
-from .looks import MILLION, MONTH, cluster, near, numbers
+from .looks import MILLION, MONTH, cluster, near, numbers, rounded
 
 CLUSTERS = (
     'storage_gb = 150\ninstances = [ { class = "db.r6g.2xlarge", count = 2 } ]',
@@ -79,8 +79,8 @@ shares = [share(*each) for each in CLUSTERS.values()]
 )
 def check_crossing(_region: RegionView, evidence: Evidence) -> Passed:
     """The learner's function on three clusters, against both bills of each."""
-    found = numbers(evidence, "crossings", len(CLUSTERS))
-    shares = numbers(evidence, "shares", len(CLUSTERS))
+    how = "The last lines of the answer cell make one for each cluster. Leave them as they were."
+    found, shares = (numbers(evidence, name, len(CLUSTERS), how) for name in ("crossings", "shares"))
     pairs = [break_even(price_book(), cluster(text), 0, MONTH) for text in CLUSTERS]
     seen = f"Break-even points: {', '.join(f'{each:,.0f}' for each in found)} I/Os a month."
     expected = "For each cluster, the number of I/Os at which both bills are equal."
@@ -107,7 +107,8 @@ def check_crossing(_region: RegionView, evidence: Evidence) -> Passed:
     expected = "I/O as a share of the whole Standard bill, including the I/O itself."
     if all(near(each, float(pair.io_spend / pair.rest)) for each, pair in zip(shares, pairs, strict=True)):
         raise Mistake("share-of-the-rest", seen, expected)
-    if not all(near(each, float(pair.share)) for each, pair in zip(shares, pairs, strict=True)):
+    right = [float(pair.share) for pair in pairs]
+    if not all(near(*each) or rounded(*each) for each in zip(shares, right, strict=True)):
         raise Mistake(
             "other-share", seen, expected, "A number from 0 to 1: I/O, divided by instances + storage + I/O."
         )

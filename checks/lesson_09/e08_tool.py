@@ -40,7 +40,7 @@ _RIGHT_FACTOR, _RIGHT_IO = "(1.30 if optimized else 1)", "(0 if optimized else i
     wrong={
         "as-it-was": Wrong(
             _tool("1.30", "ios * IO"),
-            "Nothing has changed yet. The first design is Standard, and 0.26 × 730 is $189.80.",
+            "These are still the tool's numbers. The first design is Standard, and 0.26 × 730 is $189.80.",
         ),
         "io-always": Wrong(
             _tool(_RIGHT_FACTOR, "ios * IO"),
@@ -59,7 +59,8 @@ _RIGHT_FACTOR, _RIGHT_IO = "(1.30 if optimized else 1)", "(0 if optimized else i
 )
 def check_tool(_region: RegionView, evidence: Evidence) -> Passed:
     """The mended function on four designs."""
-    totals = numbers(evidence, "totals", len(DESIGNS))
+    how = "The last lines of the answer cell make one for each design. Leave them as they were."
+    totals = numbers(evidence, "totals", len(DESIGNS), how)
     seen = f"Totals: {', '.join(dollars(each) for each in totals)}."
     expected = "What each of the four designs costs a month."
     if all(map(near, totals, _totals())):

@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import MONTH, amounts, dollars, near, price
+from .looks import MONTH, RIGHT, amounts, dollars, price, stands_for
 
 
 def _save(
@@ -79,26 +79,22 @@ def check_four(_region: RegionView, evidence: Evidence) -> Passed:
         "C": 2 * (6 - 0.5) * acu * MONTH,
         "D": 10_000 * across,
     }
-    slips = (
-        ("incremental", "A", 500 * backup),
-        ("by-the-instance", "B", 2 * vcpu * MONTH),
-        ("writer-only", "B", 8 * vcpu * MONTH),
-        ("all-of-the-readers", "C", 2 * 6 * acu * MONTH),
-        ("what-is-left", "C", 2 * 0.5 * acu * MONTH),
-        ("one-reader", "C", (6 - 0.5) * acu * MONTH),
-        ("one-way", "D", 5_000 * across),
-    )
-    for name, team, slip in slips:
-        if near(save[team], slip):
-            raise Mistake(
-                name, f"{team}: {dollars(save[team])} a month.", "What the team could save in a month."
-            )
+    slips = {
+        "A": {"incremental": 500 * backup},
+        "B": {"by-the-instance": 2 * vcpu * MONTH, "writer-only": 8 * vcpu * MONTH},
+        "C": {
+            "all-of-the-readers": 2 * 6 * acu * MONTH,
+            "what-is-left": 2 * 0.5 * acu * MONTH,
+            "one-reader": (6 - 0.5) * acu * MONTH,
+        },
+        "D": {"one-way": 5_000 * across},
+    }
     for team, amount in right.items():
-        if not near(save[team], amount):
+        if (found := stands_for(save[team], amount, slips[team])) != RIGHT:
             raise Mistake(
-                "other-amount",
+                found,
                 f"{team}: {dollars(save[team])} a month.",
                 "What the team could save in a month.",
-                f"Compute {team} again: how many of which unit, by the hour or by the month?",
+                f"Compute {team} again: how many of which unit? If the price is by the hour, a month has {MONTH}.",
             )
     return Passed(", ".join(f"{team} {dollars(amount)}" for team, amount in right.items()) + " a month.")

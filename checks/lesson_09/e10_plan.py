@@ -6,7 +6,8 @@ from aurora_lab.models.billing import NOTHING, ClusterUsage, Curve, bill, break_
 from aurora_lab.models.plan import PlanError, read_plan
 from aurora_lab.models.price_book import PriceBookError, price_book
 
-from .looks import MONTH, cluster, dollars, near, number
+from ..looks import number
+from .looks import MONTH, cluster, dollars, near
 
 GIB = {
     "t3.medium": 4,
@@ -76,8 +77,8 @@ snapshots = [ {{ gb = 300, count = {snapshots} }} ]
         ),
         "serverless": Wrong(
             _plan(instances=_FOLLOWS),
-            "It follows the day, but still costs more: ACUs are expensive, and this day averages 49% of the 8. Price "
-            "the provisioned pair.",
+            "Even if it follows the day, serverless costs more here: ACUs are expensive, and this day averages 49% of "
+            "the 8. Price the provisioned pair.",
         ),
         "one-instance": Wrong(
             _plan(instances='instances = [ { class = "db.r6g.large" } ]'),
@@ -86,7 +87,7 @@ snapshots = [ {{ gb = 300, count = {snapshots} }} ]
         ),
         "left-out": Wrong(
             _plan(snapshots=1),
-            "A plan that leaves something out is always cheaper. Go through the list of requirements, line by line.",
+            "Plans can only be compared if they do the same job. Go through the list of requirements, line by line.",
         ),
         "a-total": Wrong(
             _plan(rest="better_storage, better_instances = 885.20, 1053.18\n"),
@@ -99,7 +100,9 @@ def check_plan(_region: RegionView, evidence: Evidence) -> Passed:
     """The plan does what was asked for, nothing does it for less, and both differences are right."""
     text = need(evidence, "plan")
     try:
-        usage = read_plan(str(text), "`plan`").cluster
+        if not isinstance(text, str):
+            raise PlanError(f"`plan` holds {str(text)[:100]}, but it has to be text, in TOML.")
+        usage = read_plan(text, "`plan`").cluster
         if usage is None:
             raise PlanError("`plan` has no [cluster].")
         cost = bill(price_book(), usage, 0, MONTH).total
@@ -116,7 +119,9 @@ def check_plan(_region: RegionView, evidence: Evidence) -> Passed:
             raise Mistake("serverless", seen, expected)
         if not usage.io_optimized.at(0):
             raise Mistake("standard-storage", seen, expected)
-        raise Mistake("dearer", seen, expected, "Two instances of the smallest class with 16 GiB are enough.")
+        raise Mistake(
+            "dearer", seen, expected, "Is there more in it than two `db.r6g.large` and what's on the list?"
+        )
     standard = bill(price_book(), replace(usage, io_optimized=NOTHING), 0, MONTH).total
     followed = bill(
         price_book(), replace(_wanted(serverless=True), io_optimized=Curve.constant(1)), 0, MONTH

@@ -18,6 +18,9 @@ MONTH_SECONDS = MONTH * 3600
 MILLION = 1_000_000
 NEAR = 0.01
 """How far off an amount may be, as a share: learners round."""
+PLACES = 15
+"""As many as a float has."""
+RIGHT, OTHER = "right", "other-amount"
 PAIR = 2
 """Page reads and log writes, as `billed` returns them."""
 SMALL_BYTES = 8_000_000
@@ -39,44 +42,33 @@ def near(found: float, right: float, share: float = NEAR) -> bool:
     return abs(found - right) <= share * max(abs(right), 1e-12)
 
 
+def rounded(found: float, amount: float) -> bool:
+    """Whether a number is this amount, rounded or cut off after the places that it shows. 0 says nothing, and isn't."""
+    places = next((places for places in range(PLACES) if round(found, places) == found), PLACES)
+    step = 10.0**-places
+    return found != 0 and -step / 2 <= amount - found < step
+
+
+def stands_for(found: float, right: float, slips: Mapping[str, float]) -> str:
+    """What a number stands for: RIGHT, the name of a slip, or OTHER.
+
+    A slip can be within NEAR of the right amount, as a forgotten ten minutes on a long bill. So the nearer one counts.
+    """
+    if rounded(found, right):
+        return RIGHT
+    known = {RIGHT: right, **slips}
+    fitting = [name for name, amount in known.items() if near(found, amount) or rounded(found, amount)]
+    return min(fitting, key=lambda name: abs(found - known[name]), default=OTHER)
+
+
 def dollars(amount: float) -> str:
     """As `$1,234.50`; below a dollar with six places."""
     return shown(Fraction(amount), fine=abs(amount) < 1)
 
 
-def number(evidence: Evidence, name: str) -> float:
-    """A number that the notebook holds. Raises Mistake."""
-    return _number(need(evidence, name), name)
-
-
-def numbers(evidence: Evidence, name: str, count: int) -> list[float]:
-    """A list of so many numbers. Raises Mistake."""
+def metered(evidence: Evidence, name: str) -> float:
+    """One of the two numbers that `billed` returns. Raises Mistake."""
     value = need(evidence, name)
-    if not isinstance(value, list | tuple) or len(value) != count:
-        raise Mistake(
-            "not-numbers",
-            f"`{name}` holds {str(value)[:100]}.",
-            f"{count} numbers.",
-            "Run the whole answer cell again.",
-        )
-    return [_number(item, name) for item in value]
-
-
-def amounts(evidence: Evidence, name: str, *keys: str) -> dict[str, float]:
-    """A dictionary with numbers of these keys. Raises Mistake."""
-    value = need(evidence, name)
-    missing = [key for key in keys if not isinstance(value, Mapping) or key not in value]
-    if missing:
-        raise Mistake(
-            "no-amount",
-            f"`{name}` has no {missing[0]!r}. It holds {str(value)[:100]}.",
-            f"A number for each of {', '.join(keys)}.",
-            "A dictionary, like the one in the answer cell's comment.",
-        )
-    return {key: _number(value[key], f"{name}[{key!r}]") for key in keys}
-
-
-def _number(value: Any, name: str) -> float:
     if isinstance(value, list | tuple) and len(value) == PAIR:
         raise Mistake(
             "not-a-number",
@@ -85,6 +77,28 @@ def _number(value: Any, name: str) -> float:
             "`billed` returns page reads and log writes, in that order: `reads, writes = billed(...)`.",
         )
     return as_number(value, name)
+
+
+def numbers(evidence: Evidence, name: str, count: int, how: str) -> list[float]:
+    """A list of so many numbers; `how` says how to get them. Raises Mistake."""
+    value = need(evidence, name)
+    if not isinstance(value, list | tuple) or len(value) != count:
+        raise Mistake("not-numbers", f"`{name}` holds {str(value)[:100]}.", f"{count} numbers.", how)
+    return [as_number(item, f"{name}[{place}]") for place, item in enumerate(value)]
+
+
+def amounts(evidence: Evidence, name: str, *keys: str, how: str = "") -> dict[str, float]:
+    """A dictionary with numbers of these keys; `how` says how to get it. Raises Mistake."""
+    value = need(evidence, name)
+    missing = [key for key in keys if not isinstance(value, Mapping) or key not in value]
+    if missing:
+        raise Mistake(
+            "no-amount",
+            f"`{name}` has no {missing[0]!r}. It holds {str(value)[:100]}.",
+            f"A number for each of {', '.join(keys)}.",
+            how or "Write a dictionary, like the one in the answer cell's comment.",
+        )
+    return {key: as_number(value[key], f"{name}[{key!r}]") for key in keys}
 
 
 def rows(region: RegionView, query: str) -> list[tuple[Any, ...]]:
@@ -102,6 +116,16 @@ def rebuilt(region: RegionView) -> bool:
     """Whether 09.5 has made a new table by now, without the indexes of the exercises before it."""
     ((size,),) = rows(region, "select pg_relation_size('parcel')")
     return bool(size < SMALL_BYTES)
+
+
+def too_small(seen: str) -> Mistake:
+    """The card for a measurement that can't be repeated, now that the table is `rebuilt`."""
+    return Mistake(
+        "too-small",
+        f"{seen} The table is small by now.",
+        "Measurements on a table that doesn't fit in the cache.",
+        "Load it again with `billed(*LOAD)`, and run this section from its beginning.",
+    )
 
 
 def cluster(text: str) -> ClusterUsage:
