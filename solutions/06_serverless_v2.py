@@ -144,8 +144,8 @@ lab.map()
 # ## 2 · A rush
 #
 # `rush` sends two passengers who query the database as hard as they can, until an instance has grown. `calm` waits
-# until it's small again. `curve` asks CloudWatch for the capacity since a given time: pairs of a time and a number of
-# ACUs, one for each AWS minute.
+# until it's small again. `curve` asks CloudWatch for the capacity since a given time, and returns pairs: the seconds
+# since then, on your own clock, and the ACUs.
 
 # %%
 ferry.ask("""create table if not exists
@@ -206,29 +206,9 @@ lab.check("06.2")
 #
 # "A low minimum means a slow ramp" was good advice until August 2026. A serverless cluster has a **platform version**,
 # and new clusters get the newest [5.4]. On versions 3 and 4, scaling up now starts with up to 16 ACUs within a second
-# [5.5]. Before that, the step depended on the current capacity [5.6]. Here's the rule that the lab follows, for a load
-# that needs 64 ACUs:
-
-# %%
-from aurora_lab.models.serverless import State, bounds, next_second
-
-figure, axes = plt.subplots(figsize=(9, 2.8), layout="constrained")
-for platform, minimum, style in ((4, 0.5, "-"), (2, 8, "--"), (2, 0.5, ":")):
-    state, acus = State(minimum), []
-    for _ in range(16):
-        acus.append(state.acus)
-        state = next_second(state, 64, bounds(minimum, 64, platform=platform))
-    label = f"platform version {platform}, from {minimum:g}"
-    axes.step(range(16), acus, style, where="post", label=label, lw=2)
-axes.set(xlabel="AWS seconds", ylabel="ACUs")
-axes.legend(loc="lower right")
-plt.show()
-print("This cluster's platform version:", cluster["ServerlessV2PlatformVersion"])
+# [5.5]. On older ones, the step depends on the current capacity [5.6].
 
 # %% [markdown]
-# (AWS doesn't say how large the older steps are; these are the lab's.) An old cluster gets a new platform version when
-# you stop and start it, through pending maintenance, or with Blue/Green (you switch to a copy of the cluster) [5.4].
-#
 # ## 3 · What doesn't scale
 #
 # The number of connections an instance accepts is set when it starts. It depends on the **maximum** [5.11]:
@@ -513,6 +493,7 @@ lab.check("06.6")
 #
 # On AWS, it takes about 15 seconds to resume, and 30 or more after a pause of over 24 hours [5.15]. The first client
 # has to wait that long, if it can. `hang_up` doesn't wait: it knocks, and leaves as soon as `ferry-1` starts to resume.
+# You don't need to read its code.
 
 
 # %%
@@ -613,31 +594,30 @@ choice = "b"
 lab.predict("06.8", choice)
 
 # %% [markdown]
-# ### 06.8 Compute the area
+# `acu_hours` computes the area under a day's steps:
+
+
+# %%
+def acu_hours(steps):
+    spans = pairwise([*steps, (24, 0)])
+    return sum(acus * (until - hour) for (hour, acus), (until, _) in spans)
+
+
+hours = {name: acu_hours(steps) for name, steps in DAYS.items()}
+hours
+
+# %% [markdown]
+# ### 06.8 Which days are cheaper?
 #
-# 1. Write the function `acu_hours(steps, end=24)`. It returns the area under a day's steps, up to the hour `end`.
-#    `end` is always later than the start of the last step, and it can be a fraction, like 10.5.
-# 2. `cheaper`: the names of the days that cost less with serverless than a `db.r6g.large` costs in 24 hours. Look at
-#    the pictures first, and guess.
+# `cheaper`: the names of the days that cost less with serverless than a `db.r6g.large` costs in 24 hours. Look at the
+# pictures first, and guess. Then compare dollars.
 
 # %% exercise="06.8"
 cheaper = []
-# def acu_hours(steps, end=24): ...
 ### BEGIN SOLUTION
-
-
-def acu_hours(steps, end=24):
-    ends = [*[hour for hour, _ in steps[1:]], end]
-    rectangles = zip(steps, ends, strict=True)
-    return sum(acus * (until - hour) for (hour, acus), until in rectangles)
-
-
-cheaper = [name for name in DAYS if 0.12 * acu_hours(DAYS[name]) < 0.26 * 24]
+cheaper = [name for name in DAYS if 0.12 * hours[name] < 0.26 * 24]
 ### END SOLUTION
-written = "acu_hours" in globals()
-hours = {name: acu_hours(steps) for name, steps in DAYS.items()} if written else ...
-until_ten = acu_hours([(0, 2), (8, 4)], end=10) if written else ...
-print(hours, cheaper, until_ten, sep="\n")
+print(cheaper)
 
 # %% check="06.8"
 lab.check("06.8")
@@ -647,19 +627,6 @@ lab.check("06.8")
 # 27 % of the instance you'd use otherwise: 2.2 of 8 ACUs [5.24]. (That compares memory. If the peak needs a larger
 # class, the comparison changes.)
 #
-# Now apply your function to what you measured: the rush from 06.4.
-
-# %%
-TEN_MINUTES = 10 / 60  # in hours
-for name in FLEET if written and began is not ... else ():
-    points = [(at / MINUTE, acus) for at, acus in curve(name, began, "Average")]
-    # A point covers the minute before it.
-    pairs = [(before, acus) for (before, _), (_, acus) in pairwise(points)]
-    steps = [(before / 60, acus) for before, acus in pairs if before < 10]
-    area = acu_hours(steps, end=TEN_MINUTES) if steps else 0
-    print(f"{name}: {area:.2f} ACU-hours in 10 minutes, {12 * area:.1f} cents")
-
-# %% [markdown]
 # And here's the bill for this cluster's whole life, in **lab hours**: AWS hours, as the lab's clock counts them. Which
 # line do you think is the largest?
 
