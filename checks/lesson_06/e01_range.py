@@ -36,7 +36,7 @@ add("ferry-1")
         ),
         "not-the-smallest": Wrong(
             'try_range("ferry", MinCapacity=1, MaxCapacity=16)\n',
-            "Capacity goes in steps of 0.5, and 1 is two steps. In quiet hours, you'd pay twice as much.",
+            "Capacity goes in steps of 0.5, and in quiet hours, you pay for the minimum. One step above 0 is enough.",
             _GONE,
         ),
     },
@@ -52,7 +52,9 @@ add("ferry-1")
 )
 def check_range(region: RegionView, _evidence: Evidence) -> Passed:
     """The cluster's range is 0.5 to 16 ACUs."""
-    cluster = available(cluster_of(region, CLUSTER))
+    cluster = available(
+        cluster_of(region, CLUSTER, "Create it with `try_range`. If that's refused, it prints why.")
+    )
     low, high = the_range(cluster)
     seen = f"`ferry` has {low:g} to {high:g} ACUs."
     if low == 0:

@@ -2,14 +2,10 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..looks import available, cluster_of, number
-from .looks import CLOSE, CLUSTER, SMALLEST, WRITER, highest, refuse_pair, the_range, the_rush
+from .looks import A_POINT, CLOSE, CLUSTER, SMALLEST, WRITER, highest, refuse_pair, the_range, the_rush
 
 _RUSH = 'began = rush(seconds=3)\ncalm("ferry-1")\n'
 _PEAK = 'peak = max(acus for _, acus in curve("ferry-1", began))\n'
-_A_POINT = (
-    "`curve` returns points, each a time and a number of ACUs, so `max(curve(...))` is the latest point, not the "
-    "highest. Take out the ACUs first: `max(acus for _, acus in curve(...))`."
-)
 _NO_RUSH = 'with psycopg.connect(host=WRITER) as desk:\n    desk.execute("truncate rush")\n'
 
 
@@ -31,13 +27,13 @@ ferry.ask("create table rush (began timestamptz, ended timestamptz, asked text)"
     wrong={
         "nobody-came": Wrong(
             "peak, share = 12, 75\n",
-            "You can't have measured that: nobody has queried the database yet. `began = rush()` sends in the "
-            "passengers.",
+            "There's nothing to measure yet. `began = rush()` sends in the passengers.",
         ),
-        "a-point": Wrong(_RUSH + 'peak, share = max(curve("ferry-1", began)), 9\n', _A_POINT),
+        "a-point": Wrong(_RUSH + 'peak, share = max(curve("ferry-1", began)), 9\n', A_POINT),
         "not-the-highest": Wrong(
             _RUSH + 'peak = min(acus for _, acus in curve("ferry-1", began))\nshare = 100 * peak / 16\n',
-            "That's the lowest point: the instance's size when nobody needs it. Take the largest value of the curve.",
+            "That's the instance's size when nobody needs it. Did you take the largest value of the curve, since the "
+            "`began` of this rush?",
         ),
         "share-of-itself": Wrong(
             _PEAK + "share = 100\n",
@@ -78,17 +74,18 @@ def check_rush(region: RegionView, evidence: Evidence) -> Passed:
             "not-grown",
             f"Since the rush, `{WRITER}` has never had more than {top:g} ACUs.",
             "Capacity that follows the load.",
-            "Was the rush long enough? `rush()` takes a few seconds.",
+            "Did the rush print an error? Send another one, and let it finish: `began = rush()`.",
         )
     if abs(peak - top) > CLOSE:
         seen = f"`peak` is {peak:g}, but since the latest rush, `{WRITER}` has had up to {top:g} ACUs."
-        if peak <= SMALLEST:
+        if peak == SMALLEST:
             raise Mistake("not-the-highest", seen, "The highest point of the curve.")
         raise Mistake(
             "other-rush",
             seen,
             "The highest point of the curve since the latest rush began.",
-            "Take `began`, `calm`, and `peak` from the same rush: run the whole cell again.",
+            "Is `began` from the latest rush, and did `calm` run before `curve`? The ACUs are the second value of "
+            "each point.",
         )
     seen = f"At a peak of {peak:g} ACUs, your `share` is {share:g} %."
     if abs(share - 100) < 1 and peak < maximum:
@@ -100,7 +97,7 @@ def check_rush(region: RegionView, evidence: Evidence) -> Passed:
             "other-share",
             seen,
             "The value that `ACUUtilization` shows.",
-            "How does the peak compare with the maximum, 16?",
+            f"How does the peak compare with the maximum, {maximum:g}?",
         )
     return Passed(
         f"Up to {top:g} ACUs, {share:.0f} % of the maximum, and back down. No query had to wait for it."

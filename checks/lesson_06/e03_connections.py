@@ -20,12 +20,12 @@ CONNECTIONS = 4500
     wrong={
         "maximum-too-small": Wrong(
             "give(1, 16)\n",
-            "16 ACUs allow at most 3,360 connections. Look for the first maximum in the table with at least 4,500.",
+            "In the table, 16 ACUs only allow 3,360 connections. Take the first maximum there with at least 4,500.",
         ),
         "maximum-too-large": Wrong(
             "give(1, 64)\n",
-            "That's enough, but now one bad query can cost twice as much: the maximum is also the limit of your "
-            "bill. A smaller one from the table works, too.",
+            "A larger maximum allows no more connections, and it's also the limit of your bill: one bad query can "
+            "use all of it. A smaller one from the table will do.",
         ),
         "capped": Wrong(
             "give(0.5, 32)\n",
@@ -52,7 +52,9 @@ def check_connections(region: RegionView, _evidence: Evidence) -> Passed:
     (value,) = rows(region, "select setting::integer from pg_settings where name = 'max_connections'")[0]
     seen = f"The range is {low:g} to {high:g} ACUs; `max_connections` is {value:,}."
     if high < 2 * LARGEST:
-        raise Mistake("maximum-too-small", seen, f"At least {CONNECTIONS:,} connections.")
+        raise Mistake(
+            "maximum-too-small", seen, f"A maximum from the table, for {CONNECTIONS:,} connections."
+        )
     if high > 2 * LARGEST:
         raise Mistake(
             "maximum-too-large", seen, f"The smallest maximum in the table for {CONNECTIONS:,} connections."

@@ -1,3 +1,5 @@
+from datetime import datetime
+
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
@@ -31,12 +33,12 @@ for name, tier in (("ferry-2", 1), ("ferry-3", 15)):
     wrong={
         "both-follow": Wrong(
             'add("ferry-3")\n' + _GUESS,
-            "If you don't set a tier, it's 1. So now both follow the writer, and the bill is three times as high. "
+            "In tier 0 or 1, the default, both readers follow the writer, and the bill is three times as high. "
             '`add("ferry-3", tier=15)` changes that.',
         ),
         "no-new-rush": Wrong(
             _ADDED + _GUESS,
-            "The rush in 06.2 was before the readers were added. Send in the passengers again.",
+            "The readers can only follow a rush that they were there for. Send in the passengers: `began = rush()`.",
         ),
         "nobody-follows": Wrong(
             'add("ferry-2", tier=15)\nadd("ferry-3", tier=15)\n' + _GUESS,
@@ -48,6 +50,12 @@ for name, tier in (("ferry-2", 1), ("ferry-3", 15)):
             _ADDED + "began = rush(READER, seconds=1)\n" + _GUESS,
             "These passengers went to a reader, so it grew because of its own load. Send them only to the writer: "
             "`rush()`.",
+            "calm(*FLEET)",
+        ),
+        "rush-before-the-change": Wrong(
+            'add("ferry-3", tier=1)\nbegan = rush(seconds=1)\n' + _ADDED + _GUESS,
+            "The tiers are right now, but the curves still show what the old ones did. Run `calm(*FLEET)`, then send "
+            "a new rush: `began = rush()`.",
             "calm(*FLEET)",
         ),
     },
@@ -69,49 +77,59 @@ def check_tiers(region: RegionView, evidence: Evidence) -> Passed:
     cluster = available(cluster_of(region, CLUSTER))
     made = {name: instance(region, name) for name in FLEET}
     tiers = {name: int(found["PromotionTier"]) for name, found in made.items()}
+    seen = f"`{FOLLOWER}` has tier {tiers[FOLLOWER]}, and `{ALONE}` has tier {tiers[ALONE]}."
+    if tiers[ALONE] < 2 <= tiers[FOLLOWER]:
+        raise Mistake(
+            "swapped",
+            seen,
+            f"Tier 1 for `{FOLLOWER}`, and tier 15 for `{ALONE}`.",
+            f'Swap them: `add("{FOLLOWER}", tier=1)`, and `add("{ALONE}", tier=15)`.',
+        )
     if tiers[ALONE] < 2:
-        raise Mistake(
-            "both-follow",
-            f"`{FOLLOWER}` has tier {tiers[FOLLOWER]}, and `{ALONE}` has tier {tiers[ALONE]}.",
-            f"Tier 15 for `{ALONE}`.",
-        )
+        raise Mistake("both-follow", seen, f"Tier 15 for `{ALONE}`.")
     if tiers[FOLLOWER] > 1:
-        raise Mistake(
-            "nobody-follows",
-            f"`{FOLLOWER}` has tier {tiers[FOLLOWER]}, and `{ALONE}` has tier {tiers[ALONE]}.",
-            f"The default tier for `{FOLLOWER}`.",
-        )
+        raise Mistake("nobody-follows", seen, f"The default tier for `{FOLLOWER}`.")
     found, there = the_rush(region), max(item["InstanceCreateTime"] for item in made.values()).timestamp()
     if found is None or found.began < there:
         raise Mistake(
             "no-new-rush", "There hasn't been a rush since the readers were added.", "A rush to the writer."
         )
-    if found.asked != cluster["Endpoint"]:
+    if found.asked not in (cluster["Endpoint"], made[WRITER]["Endpoint"]["Address"]):
         raise Mistake("asked-the-readers", f"The latest rush went to {found.asked}.", "A rush to the writer.")
-    peaks, tops = (
-        numbers(evidence, "peaks", FLEET),
-        {name: highest(region, name, found.began) for name in FLEET},
-    )
+    tops = {name: highest(region, name, found.began) for name in FLEET}
     seen = ", ".join(f"{name} {top:g}" for name, top in tops.items())
+    if not tops[ALONE] < tops[WRITER] <= tops[FOLLOWER]:
+        raise _shows_nothing(region, found.began, f"Since the latest rush: {seen}.")
+    peaks = numbers(evidence, "peaks", FLEET)
     off = [name for name in FLEET if abs(peaks[name] - tops[name]) > CLOSE]
     if off:
         raise Mistake(
             "other-peaks",
             f"`peaks` has {peaks[off[0]]:g} for `{off[0]}`. Since the latest rush: {seen}.",
             "The highest ACU value of each since the rush began.",
-            "Store when this rush began: `began = rush()`. Run `calm` for all three before and after it.",
-        )
-    if not tops[ALONE] < tops[WRITER] <= tops[FOLLOWER]:
-        raise Mistake(
-            "not-calm-before",
-            f"Since the latest rush: {seen}.",
-            f"`{FOLLOWER}` follows the writer, and `{ALONE}` doesn't.",
-            "Either the rush was short, or an instance was brand new and still busy starting up. Run `calm` for "
-            "all three, then try again.",
+            "Is `began` from the latest rush, and did `calm(*FLEET)` run before you read the curves?",
         )
     spent = {name: acu_seconds(region, name, found.began, found.ended + 5) for name in FLEET}
     billed = ", ".join(f"{name} {value / 3600:.2f}" for name, value in spent.items())
     return Passed(f"Peaks: {seen} ACUs. Billed: {billed} ACU-hours.")
+
+
+def _shows_nothing(region: RegionView, began: float, seen: str) -> Mistake:
+    """The card for a rush in which the readers didn't do what their tiers say."""
+    expected = f"`{FOLLOWER}` follows the writer, and `{ALONE}` doesn't."
+    (cluster,) = (each for each in region.status()["clusters"] if each["id"] == CLUSTER)
+    for each in cluster["instances"]:
+        at = each["tier_changed_at"]
+        if each["id"] in (FOLLOWER, ALONE) and at and datetime.fromisoformat(at).timestamp() > began:
+            seen = f"{seen} `{each['id']}` only got its tier after that rush began."
+            return Mistake("rush-before-the-change", seen, expected)
+    return Mistake(
+        "not-calm-before",
+        seen,
+        expected,
+        "Was an instance still large from something before, or still starting up? Run `calm(*FLEET)`, then send a new "
+        "rush.",
+    )
 
 
 def acu_seconds(region: RegionView, name: str, since: float, until: float) -> float:

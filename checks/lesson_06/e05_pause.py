@@ -4,7 +4,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import Document, RegionView
 
 from ..looks import available, cluster_of
-from .looks import CLUSTER, WRITER, Resume, instance, resumes, sleeps, the_range
+from .looks import CLUSTER, PAUSING, WRITER, Resume, instance, resumes, sleeps, the_range, told
 
 
 @exercise(
@@ -27,13 +27,11 @@ give(0, 16)
     wrong={
         "never-pauses": Wrong(
             'said = knock("wrong")\n',
-            "It was awake, so of course it answered. With a minimum above 0, it never pauses. Run `give(0, 16)`, and "
-            "wait.",
+            "With a minimum above 0, it never pauses, so there's nothing to wake. Run `give(0, 16)`, and wait.",
         ),
         "nobody-knocked": Wrong(
             'give(0, 16)\nuntil_asleep(*FLEET)\nsaid = "?"\n',
-            "Everything is asleep, and it will stay that way until someone connects. Knock at the writer endpoint "
-            "with a wrong password.",
+            "It will stay asleep until someone connects. Knock at the writer endpoint with a wrong password.",
         ),
         "let-in": Wrong(
             "until_asleep(*FLEET)\nsaid = knock()\n",
@@ -75,19 +73,31 @@ def check_pause(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake("never-pauses", f"The minimum is {low:g} ACUs.", "A cluster that can pause.")
     found = resumes(region, WRITER)
     if not found:
-        state = "is paused" if sleeps(region, WRITER) else "hasn't paused yet"
-        raise Mistake("nobody-knocked", f"`{WRITER}` {state}.", "It pauses, and then someone wakes it.")
+        expected = "It pauses, and then someone wakes it."
+        if sleeps(region, WRITER):
+            raise Mistake("nobody-knocked", f"`{WRITER}` is paused.", expected)
+        raise Mistake(
+            "not-asleep-yet",
+            f"`{WRITER}` hasn't slept and woken up yet.",
+            expected,
+            "Wait with `until_asleep(*FLEET)` before you knock: any connection starts the five minutes over.",
+        )
     if not any(knocked(region, cluster, item) for item in found):
         raise Mistake(
             "woken-by-a-change",
-            f"`{WRITER}` has resumed, but nobody had tried to connect.",
-            "A client that wakes it.",
+            f"`{WRITER}` has resumed, but nobody had tried to connect to the writer endpoint.",
+            "A client that wakes it there, as `knock` does.",
             "Many changes also wake a cluster, and then it stays up for at least 20 minutes [5.17]. Wait until "
             "everything is asleep again.",
         )
     said = str(need(evidence, "said"))
     if "password authentication failed" not in said:
-        raise Mistake("let-in", f"The answer was: {said}", "The answer you get for a wrong password.")
+        raise Mistake(
+            "let-in" if said == "welcome" else "other-answer",
+            f"`said` holds: {said[:200]}",
+            "The answer you get for a wrong password.",
+            'Wait until everything is asleep, and keep what `knock` returns: `said = knock("wrong")`.',
+        )
     # An earlier cluster of the same name may have left one.
     taken = [
         item["SnapshotCreateTime"]
@@ -96,7 +106,10 @@ def check_pause(region: RegionView, evidence: Evidence) -> Passed:
     ]
     if not taken:
         raise Mistake("no-snapshot", "There's no snapshot of this cluster.", "One taken while it was asleep.")
-    if not any(item.pausing <= at <= item.asked for item in found for at in taken):
+    pauses = [(item.pausing, item.asked) for item in found]
+    if sleeps(region, WRITER):
+        pauses.append((max(at for at, text in told(region, WRITER) if text == PAUSING), max(taken)))
+    if not any(since <= at <= until for since, until in pauses for at in taken):
         raise Mistake(
             "snapshot-awake",
             f"`{WRITER}` was awake when you took the snapshot.",

@@ -7,6 +7,7 @@ from .looks import CLUSTER, WRITER, rows, sleeps
 DEFAULT_PAUSE = 300
 """Seconds (FACTS 5.14)."""
 CULPRIT = "tills"
+PROGRAMS = ("website", CULPRIT, "report")
 
 
 @exercise(
@@ -70,9 +71,15 @@ def check_awake(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "other-wait", f"It pauses after {wait} seconds.", f"A pause after {DEFAULT_PAUSE} seconds."
         )
-    culprit = str(need(evidence, "culprit")).strip().lower()
-    if culprit != CULPRIT:
-        raise Mistake("other-program", f"`culprit` is {culprit}.", "The program that kept it awake.")
+    culprit = str(need(evidence, "culprit")).strip()
+    named = [name for name in PROGRAMS if name.removesuffix("s") in culprit.lower()]
+    if named != [CULPRIT]:
+        raise Mistake(
+            "other-program" if len(named) == 1 else "no-program",
+            f"`culprit` is {culprit[:100]}.",
+            "The program that kept it awake.",
+            f"Name one of the three: {', '.join(PROGRAMS)}.",
+        )
     if not sleeps(region, WRITER):
         found = rows(
             region,
@@ -81,7 +88,13 @@ def check_awake(region: RegionView, evidence: Evidence) -> Passed:
         )
         names = ", ".join(str(name) for (name,) in found)
         if names:
-            raise Mistake("still-open", f"`{WRITER}` is awake. Connected: {names}.", "It's paused.")
+            raise Mistake(
+                "still-open" if (CULPRIT,) in found else "other-connection",
+                f"`{WRITER}` is awake. Connected: {names}.",
+                "It's paused.",
+                "The tills are gone, but any connection keeps it awake. Is this one of yours, in a cell or a terminal? "
+                "Close it, then wait.",
+            )
         raise Mistake(
             "not-yet",
             f"`{WRITER}` is awake, and nobody is connected.",

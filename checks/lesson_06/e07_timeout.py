@@ -41,8 +41,8 @@ RESUME, DEEP_RESUME = 15, 30
         ),
         "nobody-hung-up": Wrong(
             "timeout = 60\nmoment = datetime.now(UTC).isoformat()\n",
-            "The setting is right, but you haven't run the experiment. Knock and leave: `moment = await hang_up()`. "
-            "Then see in the diary what happens.",
+            'The setting is right. Was the instance asleep when you hung up? Run `until_asleep("ferry-1")`, then '
+            "`moment = await hang_up()`, and wait two AWS minutes.",
         ),
     },
     variables=("moment", "timeout"),
@@ -72,7 +72,7 @@ def check_timeout(region: RegionView, evidence: Evidence) -> Passed:
     if not since:
         raise Mistake(
             "nobody-hung-up",
-            f"`{WRITER}` hasn't resumed since then.",
+            f"`{WRITER}` hasn't resumed since `moment`.",
             "It resumes, even though the client has left.",
         )
     took = (since[0].awake - since[0].asked).total_seconds()

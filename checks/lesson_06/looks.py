@@ -18,6 +18,10 @@ PAUSING, PAUSED, RESUMING, RESUMED = (
 SMALLEST, LARGEST = 0.5, 16.0
 """The range of the lesson, in ACUs; 16 ACUs is 32 GiB (FACTS 5.1)."""
 CLOSE = 0.01
+A_POINT = (
+    "`curve` returns points, each a time and a number of ACUs, and `max` of those is the latest one, not the highest. "
+    "Take out the ACUs first: `max(acus for _, acus in curve(...))`."
+)
 
 
 def the_range(cluster: Document) -> tuple[float, float]:
@@ -36,13 +40,19 @@ def the_range(cluster: Document) -> tuple[float, float]:
 def instance(region: RegionView, name: str) -> Document:
     """One of the lesson's instances, available. Raises Mistake."""
     found = region.instance(name)
-    if found is None or found["DBInstanceStatus"] != "available":
-        status = "not there" if found is None else found["DBInstanceStatus"]
+    if found is None:
         raise Mistake(
             "no-instance",
-            f"The DB instance `{name}` is {status}.",
+            f"There is no DB instance `{name}`.",
             f"The instance `{name}`, available.",
             f'`add("{name}")` creates it, and waits.',
+        )
+    if found["DBInstanceStatus"] != "available":
+        raise Mistake(
+            "not-available",
+            f"The DB instance `{name}` is {found['DBInstanceStatus']}.",
+            f"The instance `{name}`, available.",
+            "`settle()` waits for that. Then check again.",
         )
     return found
 
@@ -136,8 +146,8 @@ def resumes(region: RegionView, name: str) -> list[Resume]:
 
 def refuse_pair(name: str, value: Any) -> None:
     """Raise Mistake where a point of a curve stands for its number of ACUs."""
-    if isinstance(value, list | tuple):
-        raise Mistake("a-point", f"`{name}` is {str(value)[:100]}.", "Just the number of ACUs.")
+    if isinstance(value, list | tuple) and len(value) > 1:
+        raise Mistake("a-point", f"`{name}` is {str(value)[:100]}.", "One number of ACUs.", A_POINT)
 
 
 def numbers(evidence: Evidence, name: str, keys: tuple[str, ...]) -> dict[str, float]:

@@ -1,0 +1,158 @@
+"""Lesson 06's cards name what the region shows, and right answers pass in any form."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from datetime import UTC, datetime, timedelta
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from aurora_lab.course.checker import judge
+from aurora_lab.course.exercises import Mistake, load_lesson
+from aurora_lab.course.places import find_places
+
+LESSON = load_lesson(find_places().check_file("06"))
+START = datetime(2026, 12, 1, 12, tzinfo=UTC)
+FLEET = ("ferry-1", "ferry-2", "ferry-3")
+ENDPOINT = "ferry.cluster-abc"
+RUSH = 100
+"""Seconds after the start."""
+PAUSE = ("Initiated pause for the DB instance.", "Successfully paused the DB instance.")
+RESUME = ("Initiated resume for the DB instance.", "Successfully resumed the DB instance.")
+
+
+def at(seconds: float) -> datetime:
+    return START + timedelta(seconds=seconds)
+
+
+def region(events: Sequence[str] = (), rows: Any = (), **more: Any) -> Any:
+    """A cluster that may pause, whose writer has had these events, ten seconds apart."""
+    cluster = {
+        "DBClusterIdentifier": "ferry",
+        "Status": "available",
+        "Endpoint": ENDPOINT,
+        "ClusterCreateTime": START,
+        "ServerlessV2ScalingConfiguration": {
+            "MinCapacity": 0,
+            "MaxCapacity": 16,
+            "SecondsUntilAutoPause": 300,
+        },
+    }
+    usual = {
+        "cluster": lambda _: cluster,
+        "instance": lambda _: {"DBInstanceStatus": "available"},
+        "events": lambda *_: [{"Date": at(10 * place), "Message": text} for place, text in enumerate(events)],
+        "sql": lambda *_, **__: rows,
+    }
+    return SimpleNamespace(**usual | more)
+
+
+def test_an_instance_that_reboots_is_not_taken_for_a_missing_one() -> None:
+    with pytest.raises(Mistake, match=r"^not-available: .* is rebooting"):
+        LESSON["06.3"].check(region(instance=lambda _: {"DBInstanceStatus": "rebooting"}), {})
+
+
+@pytest.mark.parametrize(
+    ("tiers", "changed", "host", "tops", "mistake"),
+    [
+        ((1, 1, 15), RUSH - 5, ENDPOINT, (8, 8, 0.5), ""),
+        ((1, 1, 15), RUSH - 5, "ferry-1.abc", (8, 8, 0.5), ""),
+        ((1, 1, 15), RUSH - 5, "ferry-2.abc", (8, 8, 0.5), "asked-the-readers"),
+        ((1, 1, 15), RUSH + 20, ENDPOINT, (8, 8, 8), "rush-before-the-change"),
+        ((1, 1, 15), RUSH - 5, ENDPOINT, (8, 8, 8), "not-calm-before"),
+        ((1, 15, 1), RUSH - 5, ENDPOINT, (8, 0.5, 8), "swapped"),
+    ],
+)
+def test_a_card_says_why_a_rush_shows_nothing(
+    tiers: tuple[int, ...], changed: int, host: str, tops: tuple[float, ...], mistake: str
+) -> None:
+    began, peaks = at(RUSH).timestamp(), dict(zip(FLEET, tops, strict=True))
+    shown = [{"id": "ferry-3", "tier_changed_at": at(changed).isoformat()}]
+    found = region(
+        rows=[(began, began + 5, host)],
+        instance=lambda name: {
+            "DBInstanceStatus": "available",
+            "PromotionTier": tiers[FLEET.index(name)],
+            "InstanceCreateTime": START,
+            "Endpoint": {"Address": f"{name}.abc"},
+        },
+        capacity=lambda _: [
+            {"instance": name, "until": began + 9, "points": [{"at": began, "acus": top, "scale": 50}]}
+            for name, top in peaks.items()
+        ],
+        status=lambda: {"clusters": [{"id": "ferry", "instances": shown}]},
+    )
+    assert judge(LESSON["06.4"], found, {"peaks": peaks}).name == mistake
+
+
+REFUSED = 'password authentication failed for user "purser"'
+
+
+@pytest.mark.parametrize(
+    ("events", "snapshot", "said", "mistake"),
+    [
+        (PAUSE + RESUME, 15, REFUSED, ""),
+        (PAUSE + RESUME + PAUSE, 55, REFUSED, ""),
+        (PAUSE + RESUME + PAUSE, 35, REFUSED, "snapshot-awake"),
+        ((), 15, REFUSED, "not-asleep-yet"),
+        (PAUSE, 15, REFUSED, "nobody-knocked"),
+        (PAUSE + RESUME, 15, "welcome", "let-in"),
+        (PAUSE + RESUME, 15, "wrong", "other-answer"),
+    ],
+)
+def test_a_snapshot_counts_in_any_pause(
+    events: tuple[str, ...], snapshot: int, said: str, mistake: str
+) -> None:
+    found = region(
+        events,
+        connections=lambda _: [SimpleNamespace(at=at(20))],
+        snapshots=lambda: {"night": {"SnapshotCreateTime": at(snapshot), "ClusterCreateTime": START}},
+    )
+    assert judge(LESSON["06.5"], found, {"said": said}).name == mistake
+
+
+@pytest.mark.parametrize(
+    ("culprit", "events", "connected", "mistake"),
+    [
+        ("the Tills", PAUSE, "", ""),
+        (["tills"], PAUSE, "", ""),
+        ("report", PAUSE, "", "other-program"),
+        ("me", PAUSE, "", "no-program"),
+        ("website, tills, report", PAUSE, "", "no-program"),
+        ("tills", (), "tills", "still-open"),
+        ("tills", (), "psql", "other-connection"),
+    ],
+)
+def test_a_card_names_who_is_connected(
+    culprit: Any, events: tuple[str, ...], connected: str, mistake: str
+) -> None:
+    assert judge(LESSON["06.6"], region(events, [(connected,)]), {"culprit": culprit}).name == mistake
+
+
+CHEAPER = ["night batch", "always 2", "sleeps", "ferry"]
+HOURS = {"office": 79.5, "night batch": 27, "always 2": 48, "always 2.5": 60, "sleeps": 48, "ferry": 26.5}
+
+
+@pytest.mark.parametrize(
+    ("cheaper", "mistake"),
+    [
+        (CHEAPER, ""),
+        (", ".join(CHEAPER), ""),
+        ([" ".join(CHEAPER)], ""),
+        ("Night batch, always 2, sleeps and ferry", ""),
+        ("night batch, always 2, sleeps", "other-days"),
+        ("night batch, always 2.5, sleeps, ferry", "other-days"),
+        ([], "other-days"),
+        (["night", "always 2", "sleeps", "ferry"], "no-day"),
+        ([False, True, True, False, True, True], "no-day"),
+    ],
+)
+def test_the_cheaper_days_may_be_in_one_string(cheaper: Any, mistake: str) -> None:
+    assert judge(LESSON["06.8"], None, {"hours": HOURS, "cheaper": cheaper}).name == mistake
+
+
+def test_an_earlier_notebook_still_has_to_compute_the_areas() -> None:
+    evidence = {"hours": HOURS | {"office": 192}, "cheaper": CHEAPER}
+    assert judge(LESSON["06.8"], None, evidence).name == "other-area"
