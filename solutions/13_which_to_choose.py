@@ -29,6 +29,7 @@
 
 # %%
 import os
+import re
 import time
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
@@ -283,19 +284,21 @@ right = {
 # %% [markdown]
 # ### 13.1 Fix the table
 #
-# The other four are all wrong: some used to be right, some never were. The comment next to each one names the rows of
-# the fact table that settle it. `lab.fact("10.20")` shows one.
-
-# %%
-for row in ("10.20", "5.14"):
-    print(lab.fact(row))
+# The other four are all wrong: some used to be right, some never were. Add or remove names, so that they match what's
+# true today:
+#
+# - DSQL has had foreign keys since August 2026 [10.20].
+# - Aurora can pause with either engine [5.2], but not as a Global Database [5.18]. An idle DSQL cluster only costs
+#   its storage [10.34].
+# - Only Aurora MySQL has Backtrack [11.10], and not as a Global Database [9.14].
+# - Both engines can be a Global Database [12.10].
 
 # %% exercise="13.1"
 can = right | {
-    "foreign keys": "rds rds-mysql aurora aurora-mysql global global-mysql",  # 10.20
-    "sleeps by itself": "dsql",  # 5.2, 5.14, 5.18, 10.34
-    "rewind in place": "aurora aurora-mysql",  # 11.10, 9.14
-    "outlives a Region": "global dsql",  # 12.10
+    "foreign keys": "rds rds-mysql aurora aurora-mysql global global-mysql",
+    "sleeps by itself": "dsql",
+    "rewind in place": "aurora aurora-mysql",
+    "outlives a Region": "global dsql",
 }
 ### BEGIN SOLUTION
 can["foreign keys"] = "rds rds-mysql aurora aurora-mysql global global-mysql dsql"
@@ -308,8 +311,8 @@ can["outlives a Region"] = "global global-mysql dsql"
 lab.check("13.1")
 
 # %% [markdown] tags=["instructor"]
-# **13.1, 6 minutes.** Give each person one of the four lines. DSQL's lines change the fastest: it only got foreign
-# keys in August 2026. Ask what in their own company's wiki is as old as this table.
+# **13.1, 3 minutes.** DSQL's lines change the fastest; `lab.fact("10.20")` lists what it has gained in 2026
+# alone. Ask what in their own company's wiki is as old as this table.
 
 # %% [markdown]
 # ## 3 · Five customers
@@ -322,7 +325,7 @@ lab.check("13.1")
 def choose(needs):
     """The plainest candidate that can do everything on the list."""
     for name in CANDIDATES:
-        if all(name in can[need].replace(",", " ").split() for need in needs):
+        if all(name in re.findall(r"[\w-]+", str(can[need])) for need in needs):
             return name
     return "nobody"
 
@@ -418,14 +421,20 @@ lab.predict("13.3", choice)
 # %% [markdown]
 # ### 13.3 Design
 #
-# Write the plan, as in lesson 09, with the instances you'd run. It has to do everything in the brief and stay within
-# the budget. Assume one log write per report. `aurora-lab bill --example` shows what you can put in a plan.
+# A **plan** describes what you want to run, and `aurora-lab bill` prices it. This one already has the data and the
+# load, with a guess of one log write per report. Change the rest, so that it does everything in the brief and stays
+# within the budget.
 
 # %% exercise="13.3"
 plan = """
 [cluster]
 storage_gb = 1000
+page_reads = 100_000_000
+log_writes = 105_000_000
+backup_retention_days = 1
 instances = [ { class = "db.t4g.medium", count = 1 } ]
+# Or serverless, with steps of [from this hour, ACUs]:
+# serverless = [ { count = 1, repeat_hours = 24, capacity = [[0, 2], [12, 8]] } ]
 """
 ### BEGIN SOLUTION
 plan = """

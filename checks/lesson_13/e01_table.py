@@ -4,7 +4,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..looks import names
-from .looks import CANDIDATES, RULES
+from .looks import CANDIDATES, RULES, listed
 
 WRONG_LINES = {
     "foreign keys": "as-it-was",
@@ -32,10 +32,8 @@ def _but(left: str) -> str:
     "13.1",
     "Fix the table",
     hints=[
-        "Start with the dates. Which of these facts are from 2024 or later? A table written from memory is as old as "
-        "its author's last course.",
-        'Look at these four: `lab.fact("10.20")`, `"5.2"`, `"11.10"` and `"12.10"`. Two of the lines leave out what '
-        "has since become possible, one leaves out an engine, and one has too many names.",
+        "There's one fact for each of the four lines, in the same order. Which candidates is each one about?",
+        "Three of the lines leave out candidates, and one has a name too many. `CANDIDATES` says what the names mean.",
         "Nearly all of it:\n"
         "foreign keys: everybody; sleeps by itself: both Auroras in one Region, and DSQL; rewind in place: only one; "
         "outlives a Region: whoever is in two.",
@@ -43,7 +41,7 @@ def _but(left: str) -> str:
     wrong={
         "as-it-was": Wrong(
             _but("foreign keys"),
-            "That was right until August 2026. Since then, DSQL has had foreign keys [10.20]. An old course would "
+            "All of them have foreign keys: DSQL was the last to get them, in August 2026 [10.20]. An old course would "
             "still turn people away.",
         ),
         "never-sleeps": Wrong(
@@ -78,14 +76,21 @@ def check_table(_region: RegionView, evidence: Evidence) -> Passed:
     found: dict[str, set[str]] = {}
     for requirement in RULES:
         line = table.get(requirement) if isinstance(table, Mapping) else None
-        if not isinstance(line, str) or not _listed(line) <= set(CANDIDATES):
+        if not isinstance(line, str | list):
             raise Mistake(
                 "no-line",
-                f"The line {requirement!r} is {line!r}.",
-                f"One string of names, separated by spaces, chosen from: {', '.join(CANDIDATES)}.",
-                "If a line is missing, run the two cells with the table again, from the top.",
+                f"In `can`, the line {requirement!r} is {'missing' if line is None else repr(line)[:100]}.",
+                "A dictionary with a line of names for each requirement.",
+                "Keep `can = right | {…}` as it was, and change only the names on its four lines.",
             )
-        found[requirement] = _listed(line)
+        found[requirement] = listed(line)
+        if unknown := found[requirement] - set(CANDIDATES):
+            raise Mistake(
+                "no-candidate",
+                f"The line {requirement!r} has {names(unknown)}.",
+                f"Only these names, spelled like this: {', '.join(CANDIDATES)}.",
+                "`choose` looks for exactly these names in the next section.",
+            )
     bad = [requirement for requirement, rule in RULES.items() if found[requirement] != rule.able]
     if not bad:
         return Passed(f"All {len(RULES)} lines match the facts.")
@@ -93,11 +98,6 @@ def check_table(_region: RegionView, evidence: Evidence) -> Passed:
     raise Mistake(
         WRONG_LINES.get(first, "spoiled"),
         f"Wrong lines: {len(bad)} of {len(RULES)}. One is {first!r}: it has {names(found[first])}.",
-        "On each line, every candidate that can do it, according to the facts next to it.",
+        "On each line, every candidate that can do it, according to the facts above.",
         f"This line was right before. {RULES[first].why}",
     )
-
-
-def _listed(line: str) -> set[str]:
-    """The names on a line, with or without commas."""
-    return set(line.replace(",", " ").split())

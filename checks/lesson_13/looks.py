@@ -42,7 +42,9 @@ def the_plan(evidence: Evidence) -> tuple[ClusterUsage, Fraction]:
     """The notebook's plan, and its dollars a month. Raises Mistake `no-plan`."""
     text = need(evidence, "plan")
     try:
-        usage = read_plan(str(text), "`plan`").cluster
+        if not isinstance(text, str):
+            raise PlanError(f"`plan` holds {str(text)[:100]}, but it has to be text, in TOML.")
+        usage = read_plan(text, "`plan`").cluster
         if usage is None:
             raise PlanError("`plan` has no [cluster].")
         return usage, bill(price_book(), usage, 0, MONTH).total
@@ -133,7 +135,10 @@ def rows_if_any(region: RegionView, query: str) -> list[tuple[Any, ...]]:
 
 
 def the_ride(region: RegionView, wanted: Callable[[Ride], bool]) -> Ride:
-    """The newest ride of this kind, as later exercises have rides of their own; else the newest. Raises `no-ride`."""
+    """The newest ride of this kind, as later exercises have rides of their own; else the newest.
+
+    Raises Mistake `no-ride`, `no-reports`.
+    """
     begun = rows(region, "select first, extract(epoch from at)::float8 from ride order by first")
     columns = "select number, bike, extract(epoch from at)::float8, taken_by"
     found = rows_if_any(region, f"{columns} from past") + rows(region, f"{columns} from report")
@@ -147,15 +152,23 @@ def the_ride(region: RegionView, wanted: Callable[[Ride], bool]) -> Ride:
             [*((int(first), moment(at)) for first, at in begun), NEVER]
         )
     ]
-    rides = [ride for ride in rides if ride.reports]
     if not rides:
         raise Mistake(
             "no-ride",
-            "No bike has sent a report.",
+            "The bikes haven't been out yet.",
             "A ride.",
-            "Run the answer cell: its last line starts the bikes.",
+            "Run this section's cells, and the answer cell to its end.",
         )
-    return next((ride for ride in reversed(rides) if wanted(ride)), rides[-1])
+    ride = next((ride for ride in reversed(rides) if wanted(ride)), rides[-1])
+    if not ride.reports:
+        raise Mistake(
+            "no-reports",
+            "The bikes were out, but not one report of that ride is in the table.",
+            "Every report.",
+            "What does `report(0)` do, on its own? Does it raise an error, or return without a commit? Or was "
+            "the table emptied afterward?",
+        )
+    return ride
 
 
 def some(numbers: list[int]) -> str:
@@ -207,6 +220,11 @@ RULES = {
     ),
 }
 """Keyed by the requirement, in a customer's words."""
+
+
+def listed(line: Any) -> set[str]:
+    """The names on a line of the colleague's table, as the lesson's `choose` reads them: text, or a list."""
+    return set(re.findall(r"[\w-]+", str(line)))
 
 
 def typos_in(region: RegionView) -> list[tuple[datetime, int]]:
