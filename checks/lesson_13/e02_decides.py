@@ -4,7 +4,7 @@ from typing import Any
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from .looks import CANDIDATES, RULES
+from .looks import CANDIDATES, RULES, listed
 
 READS_TOO, BIG = "standby answers reads", "10,000 rows a transaction"
 CUSTOMERS = {
@@ -64,7 +64,7 @@ def _loop(condition: str, then: str) -> str:
             "another one, too, or comes later in the list. Try the others.",
         ),
     },
-    variables=("decides",),
+    variables=("decides", "can"),
     prediction=Prediction(
         "abc",
         "a",
@@ -84,7 +84,21 @@ def check_decides(_region: RegionView, evidence: Evidence) -> Passed:
         customer: _one(told.get(customer)) if isinstance(told, Mapping) else None for customer in CUSTOMERS
     }
     expected = "For each customer, the requirement that changes the answer when you drop it."
+    if found != right and (line := _wrong_line(evidence.get("can"))):
+        raise Mistake(
+            "wrong-table",
+            f"`decides` isn't right yet, and neither is the line {line!r} of your table.",
+            expected,
+            "`choose` goes by that table, so solve 13.1 first.",
+        )
     for customer, requirement in found.items():
+        if requirement is None:
+            raise Mistake(
+                "no-customer",
+                f"`decides` has nothing for {customer!r}. It holds {str(told)[:100]}.",
+                expected,
+                "Make it a dictionary, with each customer's name as a key.",
+            )
         if requirement in CANDIDATES:
             raise Mistake("a-candidate", f"For the {customer}, you say {requirement!r}.", expected)
         if requirement not in CUSTOMERS[customer]:
@@ -113,6 +127,14 @@ def check_decides(_region: RegionView, evidence: Evidence) -> Passed:
     if requirement == min(requirements, key=lambda each: len(RULES[each].able)):
         raise Mistake("rules-out-most", seen, expected)
     raise Mistake("already-out", seen, expected)
+
+
+def _wrong_line(table: Any) -> str:
+    """The first line of the learner's table that isn't as the facts say; empty if there's none, or no table."""
+    lines = table if isinstance(table, Mapping) else {}
+    return next(
+        (name for name, rule in RULES.items() if name in lines and listed(lines[name]) != rule.able), ""
+    )
 
 
 def _one(told: Any) -> Any:

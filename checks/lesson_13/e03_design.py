@@ -10,6 +10,7 @@ from .looks import (
     DAYS,
     FIRST_DAY,
     LAST_DAY,
+    QUIET_GIB,
     READS,
     REPORTS,
     RUSH_GIB,
@@ -36,21 +37,21 @@ def _plan(instances: str, days: int = 7) -> str:
     "Design",
     hints=[
         "Go through the brief line by line: which line of the plan does each one belong to?",
-        "The plan needs `storage_gb`, `page_reads`, `log_writes`, `backup_retention_days`, and two instances with the "
+        "The plan needs another `backup_retention_days`, and two instances with the "
         "same memory: one that writes, and one that can take over. A serverless instance's `capacity` is a list of "
         "[hour, ACUs], and 1 ACU has 2 GiB.",
         "Nearly all of it:\n"
         "[cluster]\n"
         "storage_gb = 1000\n"
         "page_reads = 100_000_000\n"
-        "log_writes = ...\n"
+        "log_writes = 105_000_000\n"
         "backup_retention_days = ...\n"
         "serverless = [ { count = 2, repeat_hours = 24, capacity = [[0, 1], [7, 4], [9, 1], ...] } ]",
     ],
     wrong={
         "test-class": Wrong(
             _plan('class = "db.t4g.large", count = 2'),
-            "It's cheap, and it has the memory. But AWS recommends T classes only for development, test and other "
+            "T classes are cheap. But AWS recommends them only for development, test and other "
             "servers that aren't in production [12.14].",
         ),
         "nobody-takes-over": Wrong(
@@ -60,8 +61,8 @@ def _plan(instances: str, days: int = 7) -> str:
         ),
         "too-small": Wrong(
             _plan("count = 2, acu = 1"),
-            "After a failover, the second instance has to handle rush hour alone, so both need 8 GiB then. 1 ACU has "
-            "2 GiB [5.1].",
+            "After a failover, the second instance is on its own, so both need the memory from the brief, at every "
+            "hour. 1 ACU has 2 GiB [5.1].",
         ),
         "first-day-only": Wrong(
             _plan(_RUSH.replace("repeat_hours = 24, ", "")),
@@ -70,13 +71,13 @@ def _plan(instances: str, days: int = 7) -> str:
         ),
         "one-day": Wrong(
             _plan(_RUSH, days=1),
-            "It may take a week until somebody notices a mistake, and by then, one-day backups are gone. You can keep "
+            "It may take a week until somebody notices a mistake, and by then, these backups are gone. You can keep "
             "them for up to 35 days [11.1].",
         ),
         "over-budget": Wrong(
             _plan('class = "db.r6g.large", count = 2'),
-            "It would do the job, but it costs more than the budget allows. Its 16 GiB are there around the clock, "
-            "and the bikes need half of that, for five hours a day.",
+            "It would do the job, but it costs more than the budget allows. A provisioned instance has all its memory "
+            "around the clock, and the bikes need 8 GiB for only five hours a day.",
         ),
     },
     variables=("plan",),
@@ -106,7 +107,12 @@ def check_design(_region: RegionView, evidence: Evidence) -> Passed:
         if curve is None or curve.integral(0, 730) < least * 0.999
     ]
     if lacking:
-        raise Mistake("left-out", f"Less than the brief asks for: {', '.join(lacking)}.", "The whole load.")
+        raise Mistake(
+            "left-out",
+            f"Less than the brief asks for: {', '.join(lacking)}.",
+            "The whole load.",
+            "Put these numbers into the plan, below `[cluster]`.",
+        )
     seen = f"The plan has {counted(sizes)}."
     if burstable(sizes):
         raise Mistake("test-class", seen, "Classes for production: customers' bills depend on these reports.")
@@ -118,7 +124,9 @@ def check_design(_region: RegionView, evidence: Evidence) -> Passed:
         if first_day_only(usage):
             raise Mistake("first-day-only", seen, "Rush hour comes every day.")
         raise Mistake(
-            "too-small", seen, f"Two instances that have {RUSH_GIB} GiB during rush hour, all month."
+            "too-small",
+            seen,
+            f"Two instances with {RUSH_GIB} GiB from 7 to 9 and from 16 to 19, otherwise {QUIET_GIB} GiB, all month.",
         )
     if usage.retention_days < DAYS:
         raise Mistake(
@@ -142,7 +150,8 @@ def check_design(_region: RegionView, evidence: Evidence) -> Passed:
                 "too-many-acus",
                 seen,
                 expected,
-                f"1 ACU has {ACU_GIB} GiB [5.1]. How many do you need during rush hour, and how many otherwise?",
+                f"1 ACU has {ACU_GIB} GiB [5.1]. How many do you need during rush hour, and how many otherwise? And "
+                "is there anything else in the plan that the brief doesn't ask for?",
             )
         raise Mistake("over-budget", seen, expected)
     return Passed(f"{seen} That's {shown(BUDGET - cost)} under the budget.")

@@ -7,6 +7,8 @@ from aurora_lab.region.records.engines import SERVERLESS
 from ..looks import cluster_of, names
 from .looks import BIKES, DAYS, RUSH_GIB, counted, planned, provisioned_fits, the_plan
 
+SETTINGS = {"Engine": "aurora-postgresql", "DatabaseName": BIKES, "MasterUsername": "mechanic"}
+
 
 def _build(
     size: str = "db.serverless", zones: str = "ab", days: str = "BackupRetentionPeriod=7,", most: int = 4
@@ -44,7 +46,7 @@ _CLEAR = "bikes.delete()\n"
     wrong={
         "alone": Wrong(
             _build(zones="a"),
-            "The plan has two instances. If there's only one, nobody can take over: create what's missing.",
+            "One instance writes, and another one takes over if it fails. Create what's missing with `bikes.add`.",
             _CLEAR,
         ),
         "one-az": Wrong(
@@ -75,6 +77,14 @@ _CLEAR = "bikes.delete()\n"
 def check_build(region: RegionView, evidence: Evidence) -> Passed:
     """What is in the region is what the plan says, and keeps the brief."""
     cluster = cluster_of(region, BIKES, "Create it with `rds.create_db_cluster`, and name it `bikes`.")
+    for setting, asked in SETTINGS.items():
+        if cluster.get(setting) != asked:
+            raise Mistake(
+                "other-setting",
+                f"`{setting}` is {cluster.get(setting) or 'not set'}.",
+                f'`{setting}="{asked}"`: the cells below connect with it.',
+                "That can't be changed later. Run `bikes.delete()`, and create the cluster again.",
+            )
     instances = region.instances(BIKES)
     sizes = Counter(str(item["DBInstanceClass"]) for item in instances.values())
     zones = sorted({str(item["AvailabilityZone"]) for item in instances.values()})
@@ -85,16 +95,24 @@ def check_build(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake("one-az", seen, "Instances in at least two AZs.")
     usage, _ = the_plan(evidence)
     wanted, _ = planned(usage)
-    if sizes != wanted or _storage(cluster) != bool(usage.io_optimized.at(0)):
+    if sizes != wanted:
         raise Mistake(
             "not-the-plan", f"{seen} The plan says {counted(wanted)}.", "What you planned and priced."
+        )
+    if (built := _storage(cluster)) != bool(usage.io_optimized.at(0)):
+        ours, theirs = ("I/O-Optimized", "Standard") if built else ("Standard", "I/O-Optimized")
+        raise Mistake(
+            "not-the-plan",
+            f"The storage of `{BIKES}` is {ours}. The plan says {theirs}.",
+            "What you planned and priced.",
         )
     small = [name for name, item in instances.items() if not _fits(cluster, item)]
     if small:
         raise Mistake(
-            "small",
+            "small" if instances[small[0]]["DBInstanceClass"] == SERVERLESS else "small-class",
             f"{names(small)} can't reach {RUSH_GIB} GiB.",
             f"{RUSH_GIB} GiB during rush hour, for each instance that might become the writer.",
+            "That's what your plan says, but the class is too small for the brief. Solve 13.3 first.",
         )
     if cluster["BackupRetentionPeriod"] < DAYS:
         raise Mistake(
@@ -108,7 +126,7 @@ def check_build(region: RegionView, evidence: Evidence) -> Passed:
             "not-available",
             f"Not available yet: {names(busy)}.",
             "All instances are available.",
-            "Run `settle()`, then check again.",
+            "Run `bikes.settle()`, then check again.",
         )
     return Passed(f"{seen} Backups go back {cluster['BackupRetentionPeriod']} days. As planned.")
 

@@ -63,8 +63,8 @@ def _report(loop: str, host: str = "WRITER", more: str = _CONFLICT) -> str:
         "one-machine": Wrong(
             'MACHINE = bikes.instances()[bikes.writer()]["Endpoint"]["Address"]\n'
             + _report("while True", host="MACHINE"),
-            "Your reports go to one particular instance, by its own name, and wait until that one writes again. "
-            "`WRITER` is the endpoint that follows the writer.",
+            "No report reached the instance that took over. Does `report` connect to `WRITER`, the endpoint that "
+            "follows the writer? And does it open a new connection after an error?",
         ),
     },
     prediction=Prediction(
@@ -96,7 +96,9 @@ def check_storm(region: RegionView, _evidence: Evidence) -> Passed:
     if ride.missing:
         raise Mistake("not-sent-again", f"{seen} Missing: {some(ride.missing)}.", expected)
     taken_by = {report.taken_by for report in ride.reports}
-    gap = max((after.at - report.at).total_seconds() for report, after in pairwise(ride.reports))
+    gap = max(
+        ((after.at - report.at).total_seconds() for report, after in pairwise(ride.reports)), default=0.0
+    )
     if len(taken_by) < 2:
         raise Mistake(
             "one-machine",

@@ -40,14 +40,14 @@ _OVER = 'lab.cluster("bikes-before").delete()\nnight()\n'
     wrong={
         "rewound": Wrong(
             _RESTORE + 'bikes.ask("truncate report")\n' + _COPY_ALL,
-            "The table is back to how it was at four, and everything since then is gone, just as with Backtrack. Start "
+            "Reports that came in after the typo are gone, as they would be with Backtrack. Start "
             'the night over: `lab.cluster("bikes-before").delete()`, then `night()`.',
             _OVER,
         ),
         "still-missing": Wrong(
             _RESTORE + _COPY_ALL,
-            "Reports that the typo deleted are still missing. Did copying end with an error? It stops at the first row "
-            "that's already there. Copy only the missing ones.",
+            "Reports that the typo deleted are still missing. Does `bikes-before` have them, or is it from after the "
+            "typo? And did copying end with an error? It stops at the first row that's already there.",
             _OVER,
         ),
         "made-up": Wrong(
@@ -98,7 +98,7 @@ def check_undone(region: RegionView, _evidence: Evidence) -> Passed:
     seen = f"{len(ride.reports)} reports, {len(since)} of them since the typo. Missing from before it: {some(old)}."
     expected = "All of them, from before and since."
     if new or not since:
-        raise Mistake("rewound", seen, expected)
+        raise Mistake("rewound", f"{seen} From after it: {some(new) if since else 'all'}.", expected)
     if old:
         raise Mistake("still-missing", seen, expected)
     late = [report.number for report in ride.reports if report.number <= last and report.at > typed]

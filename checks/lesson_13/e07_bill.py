@@ -9,8 +9,6 @@ from aurora_lab.models.price_book import price_book
 from ..looks import number
 from .looks import BIKES, BUDGET, MONTH, REPORTS, Ride, outages, the_plan, the_ride, typos_in, within
 
-MANY = 5
-"""Multiplied by the log writes of one report, it's those of many."""
 NEAR = 0.05
 """How far off the measured log writes may be, as a share. A whole number is right, too: people round."""
 SECOND = timedelta(seconds=1)
@@ -75,7 +73,7 @@ def check_bill(region: RegionView, evidence: Evidence) -> Passed:
     seen = f"`each` is {each:,.2f}."
     expected = f"The log writes for one report: the bill has {writes:,.0f} for {reports:,} reports."
     if abs(each - ratio) > NEAR * ratio and each != round(ratio):
-        if each > MANY * ratio:
+        if abs(each - writes) < NEAR * writes:
             raise Mistake("not-divided", seen, expected)
         if abs(each - 1 / ratio) < NEAR / ratio:
             raise Mistake("upside-down", seen, expected)
@@ -97,7 +95,12 @@ def check_bill(region: RegionView, evidence: Evidence) -> Passed:
     if abs(month - right) > DOLLARS_OFF:
         if abs(month - float(cost)) < DOLLARS_OFF:
             raise Mistake("same-plan", seen, expected)
-        raise Mistake("other-price", seen, expected, "Everything else in the plan stays as it is.")
+        raise Mistake(
+            "other-price",
+            seen,
+            expected,
+            "Did you change `log_writes`, and nothing else? `total` prices the whole plan.",
+        )
     room = "within" if month <= BUDGET else "over"
     planned = float(usage.writes.integral(0, MONTH)) / REPORTS
     return Passed(
@@ -117,7 +120,7 @@ def _measured(region: RegionView) -> tuple[float, int]:
     typos = typos_in(region)
 
     def calm(ride: Ride) -> bool:
-        long_enough = (ride.reports[-1].at - ride.began).total_seconds() > CALM_SECONDS
+        long_enough = any((each.at - ride.began).total_seconds() > CALM_SECONDS for each in ride.reports)
         return long_enough and not within(typos, ride) and not outages(region, ride)
 
     ride = the_ride(region, calm)

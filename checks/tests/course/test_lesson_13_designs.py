@@ -45,10 +45,15 @@ MIXED = f'{WEEK}instances = [ {{ class = "db.r6g.large" }} ]\nserverless = [ {{ 
 
 @pytest.mark.parametrize(
     "line",
-    ["dsql global-mysql global", "  global  global-mysql\ndsql ", "global global dsql global-mysql"],
-    ids=["order", "spaces", "twice"],
+    [
+        "dsql global-mysql global",
+        "  global  global-mysql\ndsql ",
+        "global global dsql global-mysql",
+        ["global", "global-mysql", "dsql"],
+    ],
+    ids=["order", "spaces", "twice", "a list"],
 )
-def test_a_line_of_the_table_may_be_written_in_any_order(line: str) -> None:
+def test_a_line_of_the_table_may_be_written_in_any_order(line: Any) -> None:
     assert "match the facts" in LESSON["13.1"].check(None, {"can": TABLE | {"outlives a Region": line}}).seen
 
 
@@ -61,7 +66,8 @@ def test_a_line_of_the_table_may_be_written_in_any_order(line: str) -> None:
         ("rewind in place", "", "backtrack-for-all"),
         ("speaks MySQL", "aurora-mysql", "spoiled"),
         ("foreign keys", "rds, aurora", "as-it-was"),
-        ("foreign keys", ["rds", "dsql"], "no-line"),
+        ("foreign keys", None, "no-line"),
+        ("rewind in place", "Aurora MySQL", "no-candidate"),
     ],
 )
 def test_a_wrong_line_of_the_table_is_named(requirement: str, line: Any, mistake: str) -> None:
@@ -80,7 +86,8 @@ def test_the_wish_that_decides_may_stand_in_a_list() -> None:
 @pytest.mark.parametrize(
     ("told", "mistake"),
     [
-        ({}, "no-requirement"),
+        ({}, "no-customer"),
+        (list(DECIDES.values()), "no-customer"),
         ({**DECIDES, "shop": "mysql"}, "no-requirement"),
         ({**DECIDES, "shop": "rds-mysql"}, "a-candidate"),
         ({**DECIDES, "radio": "PostgreSQL extensions"}, "rules-out-most"),
@@ -92,6 +99,13 @@ def test_a_wish_that_does_not_decide_is_named(told: Any, mistake: str) -> None:
     with pytest.raises(Mistake) as raised:
         LESSON["13.2"].check(None, {"decides": told})
     assert raised.value.name == mistake
+
+
+def test_a_loop_over_a_wrong_table_is_not_blamed() -> None:
+    table = TABLE | {"sleeps by itself": "dsql"}
+    with pytest.raises(Mistake, match=r"^wrong-table: .*'sleeps by itself'"):
+        LESSON["13.2"].check(None, {"decides": DECIDES | {"choir": "foreign keys"}, "can": table})
+    assert LESSON["13.2"].check(None, {"decides": DECIDES, "can": table}).seen
 
 
 def region(sizes: str, most_acus: float = 0, **fields: Any) -> Any:
@@ -106,6 +120,9 @@ def region(sizes: str, most_acus: float = 0, **fields: Any) -> Any:
         for number, size in enumerate(names)
     }
     cluster = {
+        "Engine": "aurora-postgresql",
+        "DatabaseName": "bikes",
+        "MasterUsername": "mechanic",
         "BackupRetentionPeriod": 7,
         "ServerlessV2ScalingConfiguration": {"MinCapacity": 0.5, "MaxCapacity": most_acus},
         **fields,
@@ -156,6 +173,36 @@ def test_designs_that_break_the_brief_are_refused(plan: str, mistake: str) -> No
 def test_a_serverless_pair_must_reach_the_memory_of_the_rush() -> None:
     with pytest.raises(Mistake, match=r"^small: bikes-0, bikes-1 can't reach 8 GiB"):
         LESSON["13.4"].check(region("db.serverless db.serverless", most_acus=2), {"plan": FOLLOWS})
+
+
+@pytest.mark.parametrize(
+    ("plan", "built", "card"),
+    [
+        (
+            FOLLOWS,
+            region("db.serverless db.serverless", 4, DatabaseName=None),
+            "other-setting: `DatabaseName` is not",
+        ),
+        (
+            FOLLOWS,
+            region("db.serverless db.serverless", 4, StorageType="aurora-iopt1"),
+            "not-the-plan: The storage",
+        ),
+        (
+            f'{WEEK}instances = [ {{ class = "db.t4g.medium", count = 2 }} ]',
+            region("db.t4g.medium " * 2),
+            "small-class",
+        ),
+        (
+            {"cluster": {"storage_gb": 1000}},
+            region("db.serverless db.serverless", 4),
+            "no-plan: .* has to be text",
+        ),
+    ],
+)
+def test_a_card_names_what_is_different_in_what_was_built(plan: Any, built: Any, card: str) -> None:
+    with pytest.raises(Mistake, match=f"^{card}"):
+        LESSON["13.4"].check(built, {"plan": plan})
 
 
 BEGAN = datetime(2026, 12, 1, 12, 0, 0, 500_000, tzinfo=UTC)
@@ -217,7 +264,8 @@ def test_a_storm_that_no_report_was_lost_in_passes(reports: Any) -> None:
     ("messages", "reports", "mistake"),
     [
         ((), sent(*range(1, 101)), "no-storm"),
-        (STORM, [], "no-ride"),
+        (STORM, [], "no-reports"),
+        (STORM, sent(1), "one-machine"),
         (STORM, sent(1, 2, 3), "stuck"),
         (STORM, sent(*range(1, 50), *range(53, 101)), "not-sent-again"),
         (STORM, sent(*range(1, 101), by="bikes-a"), "one-machine"),
@@ -263,6 +311,7 @@ def test_a_plan_is_quoted_with_its_own_guess() -> None:
         (1.4, MEASURED, "other-writes"),
         (4, MEASURED, "other-writes"),
         (260, MEASURED, "not-divided"),
+        (RATIO * 105_000_000, MEASURED, "other-writes"),
         (RATIO, COST, "same-plan"),
         (RATIO, MEASURED - COST, "other-price"),
     ],
@@ -301,3 +350,9 @@ def test_what_was_solved_stays_solved_when_the_bikes_ride_again(
     }
     region = ridden(messages, reports=later, more=again)
     assert seen in LESSON[exercise].check(region, evidence).seen
+
+
+def test_a_storm_without_any_report_is_not_judged_by_the_one_before() -> None:
+    rides = {"from ride": [(1, BEGAN.timestamp() - 60), (100_001, BEGAN.timestamp())]}
+    with pytest.raises(Mistake, match=r"^no-reports"):
+        LESSON["13.5"].check(ridden(STORM, more=rides), {})
