@@ -23,6 +23,7 @@ MOVED = {
     "region.resources.instances": "region.resources.documents",
     "course.catalog": "course.places",
     "course.grade_report": "course.grading.report",
+    "region.aws_cli": "region.outside.aws_cli",
     "region.coverage": "region.interfaces",
     "region.lab_api": "region.lab.api",
     "region.rds.orderable": "region.records.engines",

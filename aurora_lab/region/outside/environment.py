@@ -76,6 +76,10 @@ PLUGINS = f"""\
 # Keeps version 1 of the AWS CLI in the lab. One of another Python cannot load it, and would call AWS without it.
 aurora_lab = {AWS_CLI_PLUGIN}
 """
+FORMER_PLUGIN = re.compile(
+    r"^(# Keeps version 1 .*\n)?aurora_lab *= *aurora_lab\.region\.aws_cli\b.*\n?", re.MULTILINE
+)
+"""What earlier releases wrote. With the same key twice, no AWS client reads the file."""
 PROFILE = f"""\
 [default]
 # For programs that name this profile: with a profile, they take no keys from the environment.
@@ -158,7 +162,8 @@ def lead_aws_cli(home: Home, info: RegionInfo, environ: Mapping[str, str]) -> No
     with suppress(PermissionError):
         lead_to_aws_cli(home.programs, environ)
         lead_to_mysql(home.programs)
-        text = before = file.read_text(encoding="utf-8") if file.exists() else ""
+        before = file.read_text(encoding="utf-8") if file.exists() else ""
+        text = FORMER_PLUGIN.sub("", before)
         for header, mark, lines in (
             ("[plugins]", AWS_CLI_PLUGIN, PLUGINS),
             ("[default]", "aws_access_key_id", PROFILE),

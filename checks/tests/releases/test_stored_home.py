@@ -6,9 +6,12 @@ import contextlib
 from collections.abc import Iterator
 from pathlib import Path
 
+import botocore.configloader
 import psycopg
 import pytest
 
+from aurora_lab.region.home import DUMMY_KEY
+from aurora_lab.region.outside.environment import AWS_CLI_PLUGIN, lead_aws_cli
 from aurora_lab.runtime.binaries import VARIABLE
 from aurora_lab.runtime.versions import binaries_of
 from local_region import LocalRegion, eventually
@@ -63,6 +66,13 @@ def test_a_cluster_goes_on_with_its_data_and_settings(region: LocalRegion) -> No
         return False
 
     eventually(answers, "the custom endpoint leads to its reader")
+
+
+def test_aws_clients_read_the_settings_that_it_has_left(region: LocalRegion) -> None:
+    lead_aws_cli(region.home, region.info, {})
+    settings = botocore.configloader.load_config(region.home.environment(region.info)["AWS_CONFIG_FILE"])
+    assert settings["plugins"] == {"aurora_lab": AWS_CLI_PLUGIN}
+    assert settings["profiles"]["default"]["aws_access_key_id"] == DUMMY_KEY
 
 
 def test_a_snapshot_is_restored_as_it_was(region: LocalRegion) -> None:
