@@ -22,8 +22,9 @@ class NoReadQuorumError(ClusterError):
     def __init__(self, answering: int) -> None:
         super().__init__(
             f"The cluster volume has no read quorum: {answering} of {len(NAMES)} storage nodes answer, and "
-            f"{READ_QUORUM} are needed to know what was acknowledged. Bring storage nodes back "
-            "(`aurora-lab fault storage-node NAME --undo`); then the cluster opens by itself."
+            f"{READ_QUORUM} are needed to know what was acknowledged. If an AZ is out, bring it back "
+            "(`aurora-lab fault az NAME --undo`), otherwise the nodes (`aurora-lab fault storage-node NAME --undo`); "
+            "then the cluster opens by itself."
         )
         self.answering = answering
 
