@@ -142,6 +142,10 @@ class Errands:
                 if event and number == (first + last) // 2:
                     trouble = Thread(target=_tell, args=[event])
                     trouble.start()
+                elif trouble and number == (first + 3 * last) // 4:
+                    # However long a command takes, the last orders come after it. No customer waits meanwhile.
+                    trouble.join()
+                    since = time.monotonic()
                 while True:
                     try:
                         session = session or register.enter_context(

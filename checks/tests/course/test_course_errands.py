@@ -63,16 +63,22 @@ def test_the_register_tells_why_a_call_was_refused(
     lab: Lab, host: str, region: LocalRegion, capsys: pytest.CaptureFixture[str]
 ) -> None:
     lab.take_orders(host, 41, 60, lambda: region.rds.failover_db_cluster(DBClusterIdentifier="nobody"))
-    told = ""
-
-    def refused() -> bool:
-        nonlocal told
-        told += capsys.readouterr().out
-        return "DBClusterNotFoundFault" in told
-
-    eventually(refused, "the refusal is printed")
+    assert "DBClusterNotFoundFault" in capsys.readouterr().out
     assert lab.take_orders(host, 61, 62, {"not": "a function"}) is None
     assert "must be a function" in capsys.readouterr().out
+
+
+def test_the_last_orders_wait_for_a_slow_command(lab: Lab, host: str) -> None:
+    seen = []
+
+    def slow() -> None:
+        eventually(lambda: lab.ask(host, COUNT, 101, 109) >= [(6,)], "the register sells on meanwhile")
+        lab.ask(host, "SELECT pg_sleep(1)")  # longer than the other orders would take
+        seen.extend(lab.ask(host, COUNT, 101, 109))
+
+    lab.take_orders(host, 101, 109, slow)
+    assert seen == [(6,)]
+    assert lab.ask(host, COUNT, 101, 109) == [(9,)]
 
 
 @pytest.mark.parametrize(
