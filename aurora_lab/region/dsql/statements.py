@@ -219,7 +219,9 @@ _RULES: tuple[tuple[str, ...], ...] = (
     (r"(listen|unlisten|notify)\b", "unsupported statement: Listen"),
     (r"(vacuum|cluster|reindex|checkpoint)\b", "unsupported VACUUM statement", "DSQL needs none of them."),
     (r"lock\b", "unsupported statement: Lock", "DSQL has no locks: conflicts show at COMMIT."),
-    (r"(load|security|import|refresh|reassign|alter system)\b", "unsupported statement"),
+    (r"alter system\b", f"ALTER SYSTEM {NOT_HERE}"),
+    (r"(create|alter|drop) statistics\b", f"CREATE STATISTICS {NOT_HERE}"),
+    (r"(load|security|import|refresh|reassign)\b", "unsupported statement"),
 )
 """A pattern for the beginning of a statement, the error's message, and maybe a hint."""
 _BODY = re.compile(r"^[eE]?'|^\$\w*\$|'$|\$\w*\$$")

@@ -258,6 +258,8 @@ LACKS = {
     "BEGIN ISOLATION LEVEL SERIALIZABLE": "SERIALIZABLE",
     "SELECT * FROM account WHERE id > 1 FOR UPDATE": "equality predicates on the key",
     "CREATE SEQUENCE s": "CACHE",
+    "CREATE STATISTICS s ON id, balance FROM account": "not implemented by this local",
+    "ALTER SYSTEM RESET ALL": "not implemented by this local",
     "CREATE FUNCTION f() RETURNS void LANGUAGE sql AS 'DELETE FROM account'": "A function that writes",
 }
 
