@@ -184,7 +184,7 @@ lab.predict("02.2", choice)
 # | | CLI | boto3 |
 # |---|---|---|
 # | RDS | `create-db-instance-read-replica` | `rds.create_db_instance_read_replica` |
-# | Aurora, after this exercise | `create-db-instance` | `rds.create_db_instance(...)`, which `add` calls |
+# | Aurora (just to compare) | `create-db-instance` | `rds.create_db_instance(...)`, which `add` calls |
 #
 # For a replica, you also name the source: `SourceDBInstanceIdentifier`. In the console, you'll find both under
 # "Actions" for the existing database.
@@ -353,8 +353,8 @@ zone = evening()
 
 # %% [markdown]
 # That night, two AZs fail, one after the other. First `us-west-2c` fails, with `rds-copy` and `aurora-3` in it. Both
-# shops take 100 more orders, all confirmed. Then the writers' AZ fails. Then `us-west-2c` comes back, and whatever is
-# there gets promoted.
+# shops take 100 more orders, all confirmed. Then the writers' AZ fails. Then `us-west-2c` comes back, and `rds-copy`
+# and `aurora-3` get promoted.
 #
 # **Predict.** How many of the 100 confirmed orders are missing afterward, in rds-copy and in Aurora?
 #
@@ -516,6 +516,7 @@ lab.predict("02.6", choice)
 # 4. Bring that AZ back.
 
 # %% exercise="02.6"
+ask(AURORA, "delete from orders where id > 600")  # so that you can try again
 reports, gap = ..., ...
 ### BEGIN SOLUTION
 writer = ask(AURORA, "select aurora_db_instance_identifier()")[0][0]

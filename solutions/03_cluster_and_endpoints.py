@@ -377,7 +377,7 @@ os.environ["REPORT"] = host_of("report")
 #
 # Change both endpoints (`rds.modify_db_cluster_endpoint`) so that
 #
-# - the report runs again, on a reader, and would keep running if **one** instance in its group were promoted;
+# - the report runs again, on a reader, and has a second instance of its own, in case that reader gets promoted, too;
 # - the website never shares an instance with it, and still gets every reader you add.
 
 # %% exercise="03.5"

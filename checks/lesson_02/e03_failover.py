@@ -46,20 +46,20 @@ ask(AURORA, "delete from orders")
             'fail_rds = partial(rds.failover_db_cluster, DBClusterIdentifier="rds-shop")\n'
             + _REFUSED_AURORA
             + _TAKE,
-            "If a call is refused, or never made, there's no failover, and the register notices nothing. Read what "
-            "your cell printed. In her script, each call was meant for the other shop.",
+            "Read what your cell printed: were the calls refused? In her script, each was meant for the other shop. "
+            "A plain reboot isn't refused, but it isn't a failover either.",
             _NO_200,
         ),
         "only-rebooted": Wrong(
             _FAIL_RDS.format(force=False) + _FAIL_AURORA + _TAKE,
-            "A plain reboot restarts the same machine. With `ForceFailover=True`, the standby takes over. Fix that, "
-            "and run the cell again.",
+            "RDS's call is `reboot_db_instance` with `ForceFailover=True`: without that, the same machine restarts. Is "
+            "that your call already? Then read what your cell printed.",
             _NO_200,
         ),
         "only-rds": Wrong(
             _FAIL_RDS.format(force=True) + _REFUSED_AURORA + _TAKE,
-            "Aurora's call was refused: read what your cell printed. You can't force a failover with a reboot in "
-            "Aurora [7.7]; its call is `failover_db_cluster`. Fix that, and run the cell again.",
+            "Aurora's call is `failover_db_cluster`. A reboot won't do: a plain one restarts the same instance, and "
+            "`ForceFailover` is refused [7.7]. Is that your call already? Then read what your cell printed.",
             _NO_200,
         ),
         "after-closing-time": Wrong(
@@ -88,6 +88,7 @@ ask(AURORA, "delete from orders")
 )
 def check_failover(region: RegionView, evidence: Evidence) -> Passed:
     """All orders are in both shops, and each has failed over between its first and its last one."""
+    available(the_database(region, SHOP))
     spans = {}
     for name in (SHOP, running_writer(region, cluster_of(region, CLUSTER))):
         found = all_orders(region, name, *ORDERS).values()
@@ -108,7 +109,6 @@ def check_failover(region: RegionView, evidence: Evidence) -> Passed:
     aurora_began = told(region, "aurora-shop", AURORA_BEGAN, aurora_since, "db-cluster")
     if began[:1] > [until] or aurora_began[:1] > [aurora_until]:
         raise Mistake("after-closing-time", "A failover started after the last order.", expected)
-    available(the_database(region, SHOP))
     aurora = running_writer(region, cluster_of(region, CLUSTER))
     return Passed(
         f"{SHOP} failed over to its standby, and the register waited {number(evidence, 'rds_gap'):g} s. Aurora "

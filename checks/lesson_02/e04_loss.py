@@ -167,10 +167,11 @@ def check_loss(region: RegionView, evidence: Evidence) -> Passed:
     lost, kept = number(evidence, "rds_lost"), number(evidence, "aurora_lost")
     if (lost, kept) != (wanted, 0):
         raise Mistake(
-            "other-count",
+            "other-count" if (lost, kept) == (len(there), len(stored)) else "not-counted",
             f"`rds_lost` is {lost:g} and `aurora_lost` is {kept:g}; {len(there)} and {len(stored)} orders are "
             "stored.",
             f"How many of the {wanted} are missing in `{COPY}`, and how many in Aurora.",
+            "Did you ask `missing` about orders 301 to 400, and store its answers in this order?",
         )
     return Passed(
         f"Of {wanted} confirmed orders, {COPY} has {len(there)}, and Aurora has all {len(stored)}. Its writer is "

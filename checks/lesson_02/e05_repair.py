@@ -28,7 +28,7 @@ ask(SHOP, "delete from orders where id > 400")
     wrong={
         "still-missing": Wrong(
             _MORNING + 'print(missing(SHOP, 301, 410), missing(COPY, 301, 410), "and now I wait")\n',
-            "You can wait forever: nothing flows between the two. Read the orders from rds-shop, and insert them "
+            "Nothing flows between the two by itself. Read the orders from rds-shop, and insert them "
             "into rds-copy.",
             _NO_NIGHT,
         ),

@@ -49,14 +49,12 @@ ask(AURORA, "delete from orders where id > 600")
     wrong={
         "one-too-many": Wrong(
             _WHO + _REPORTS + _WRITERS_AZ + _WRITERS_BACK,
-            "It works, but with three machines. She's paying for two. Remove a reader, delete orders 601 and up in "
-            "Aurora, and try again.",
+            "It works, but with three machines. She's paying for two. Remove a reader, and try again.",
             _THREE_AGAIN,
         ),
         "no-reports": Wrong(
             _WHO + _REMOVE + 'reports = "none"\n' + _WRITERS_AZ + _WRITERS_BACK,
-            "It took over, but did it do its day job, too? Delete orders 601 and up in Aurora, call "
-            "`answers(READERS)`, and try again.",
+            "It took over, but did it do its day job, too? Call `answers(READERS)` before the orders, and try again.",
             _THREE_AGAIN,
         ),
         "the-writer-stayed": Wrong(
@@ -65,8 +63,7 @@ ask(AURORA, "delete from orders where id > 600")
             + _REPORTS
             + 'gap = take_orders(AURORA, 601, 800, partial(lab.fault, "az", zones[others[1]]))\n'
             + 'lab.fault("az", zones[others[1]], "undo")\n',
-            "The shop keeps selling without its reader? That doesn't prove much. Delete orders 601 and up in Aurora, "
-            "and make the writer's AZ fail.",
+            "The shop keeps selling without its reader? That doesn't prove much. Make the writer's AZ fail.",
             _THREE_AGAIN,
         ),
         "nobodys-az": Wrong(
@@ -75,8 +72,7 @@ ask(AURORA, "delete from orders where id > 600")
             + _REPORTS
             + 'gap = take_orders(AURORA, 601, 800, partial(lab.fault, "az", zones[others[0]]))\n'
             + 'lab.fault("az", zones[others[0]], "undo")\n',
-            "None of your instances was in that AZ, so nothing had to take over. Delete orders 601 and up in Aurora, "
-            "and make the writer's own AZ fail.",
+            "None of your instances was in that AZ, so nothing had to take over. Make the writer's own AZ fail.",
             _THREE_AGAIN,
         ),
         "still-out": Wrong(
@@ -101,20 +97,30 @@ def check_choice(region: RegionView, evidence: Evidence) -> Passed:
     found = region.instances(CLUSTER)
     if len(found) != MACHINES:
         kind = "one-too-many" if len(found) > MACHINES else "one-too-few"
-        raise Mistake(kind, f"Instances to pay for: {names(found)}.", "Two.")
+        raise Mistake(
+            kind,
+            f"Instances to pay for: {names(found)}.",
+            "Two.",
+            'Did a second run of your cell remove one more? Add a reader in another AZ than the writer\'s: `add("...", '
+            '"us-west-2...")`.',
+        )
     writer = running_writer(region, cluster_of(region, CLUSTER))
     stored = all_orders(region, writer, *LAST)
     since, until = min(stored.values()), max(stored.values())
     gone = [at for name in ("aurora-1", "aurora-2", "aurora-3") for at in told(region, name, ENDED, _ever())]
     outs = [(moment, zone) for moment, zone in outages(region) if moment >= since]
     done = told(region, CLUSTER, AURORA_DONE, since, "db-cluster")
-    if not outs or not done:
-        seen = (
-            f"{outs[-1][1]} failed, and {writer} kept writing."
-            if outs
-            else "No AZ has failed since the first order."
+    if not outs:
+        raise Mistake(
+            "no-outage",
+            "No AZ has failed since the first order.",
+            "The writer's AZ fails halfway through.",
+            'Is the fault the fourth argument of `take_orders`: `partial(lab.fault, "az", ...)`? Then read what your '
+            "cell printed.",
         )
-        empty = outs and outs[-1][1] not in {item["AvailabilityZone"] for item in found.values()}
+    if not done:
+        seen = f"{outs[-1][1]} failed, and {writer} kept writing."
+        empty = outs[-1][1] not in {item["AvailabilityZone"] for item in found.values()}
         raise Mistake(
             "nobodys-az" if empty else "the-writer-stayed", seen, "The writer's AZ fails halfway through."
         )
@@ -124,8 +130,8 @@ def check_choice(region: RegionView, evidence: Evidence) -> Passed:
             "after-closing-time",
             f"{zone} failed after the last order.",
             "It fails halfway through.",
-            'Pass the fault to `take_orders` as its fourth argument: `partial(lab.fault, "az", ...)`. Delete orders '
-            "601 and up in Aurora first.",
+            'Is the fault the fourth argument of `take_orders`: `partial(lab.fault, "az", ...)`? If so, are these the '
+            "orders of an earlier try? Then delete orders 601 and up in Aurora first.",
         )
     if not told(region, CLUSTER, f"AZ {zone} is back", moment, "db-cluster"):
         raise Mistake("still-out", f"{zone} is still out.", f"{zone} is back.")

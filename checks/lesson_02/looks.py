@@ -31,7 +31,7 @@ def available(item: Document) -> Document:
             "not-available",
             f"`{name}` is {status}.",
             "It's available.",
-            f'Wait for it with `wait_for("{name}")`, then check again.',
+            f'Is its AZ still out? `lab.map()` shows you. If not, wait with `wait_for("{name}")`, then check again.',
         )
     return item
 

@@ -52,10 +52,15 @@ _FOR_ALL = """select 1 from pg_db_role_setting
             '!PGOPTIONS="-c default_transaction_read_only=off" psql -q -h "$WRITER" '
             '-c "alter role clerk reset default_transaction_read_only"\n',
         ),
+        "turned-away": Wrong(
+            _KEEP + 'job = !PGTARGETSESSIONATTRS=read-only psql -h "$READER" -c "$JOB" 2>&1\n',
+            "psql hung up, because it found the writer behind the name. That saves the rows, but now the job can't "
+            "even read. Let it in, with a session that is read-only: that's a setting in `PGOPTIONS`.",
+        ),
         "not-refused": Wrong(
             _KEEP + 'job = !psql -h "$READER" -c "begin; $JOB; rollback" 2>&1\n',
-            "The rows are still there, but nobody refused anything. A forgotten job doesn't roll back: run `$JOB` as "
-            "is, and let PostgreSQL refuse it.",
+            "The rows are still there, but not because the session was read-only. Did you change the job, or roll it "
+            "back? A forgotten job won't do that: run `$JOB` as is, and let PostgreSQL refuse it.",
         ),
     },
     variables=("job",),
@@ -94,6 +99,15 @@ def check_job(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake("not-a-setting", f"psql printed: {text[:160]}", "A session that is read-only.")
     if "unrecognized configuration parameter" in text:
         raise Mistake("other-setting", f"psql printed: {text[:160]}", "A session that is read-only.")
+    if "session is not read-only" in text or "not in hot standby mode" in text:
+        raise Mistake("turned-away", f"psql printed: … {text[-120:]}", "A session that is read-only.")
+    if text.startswith("psql: error"):
+        raise Mistake(
+            "not-connected",
+            f"psql printed: {text[:240]}",
+            "The job connects, and PostgreSQL refuses to write.",
+            "psql didn't get as far as the job. What does its error say?",
+        )
     if region.sql(writer, _FOR_ALL, database=DATABASE):
         raise Mistake(
             "for-everybody",
