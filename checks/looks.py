@@ -2,8 +2,13 @@
 
 from __future__ import annotations
 
+import ast
+import json
+import math
+import re
 from collections import Counter
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from datetime import datetime, timedelta
 from typing import Any
 
@@ -17,16 +22,25 @@ ON_ITS_WAY = timedelta(seconds=0.5)
 
 
 def cluster_of(region: RegionView, name: str, explanation: str = "") -> Document:
-    """A cluster that is there. Raises Mistake `no-cluster`."""
+    """A cluster that is there. Raises Mistake `no-cluster`, `renamed`."""
     cluster = region.cluster(name)
-    if cluster is None:
+    if cluster is not None:
+        return cluster
+    if new := region.new_name(name):
         raise Mistake(
-            "no-cluster",
-            f"There is no DB cluster `{name}` in the region.",
-            f"The cluster `{name}`.",
-            explanation or "A cell above creates it. Run that cell, and read the last line it prints.",
+            "renamed",
+            f"The cluster `{name}` is called `{new}` now.",
+            f"The cluster `{name}`: this exercise looks for it by that name.",
+            "Don't create another one. To work on this exercise, give the cluster its name back: "
+            f'`rds.modify_db_cluster(DBClusterIdentifier="{new}", NewDBClusterIdentifier="{name}", '
+            "ApplyImmediately=True)`.",
         )
-    return cluster
+    raise Mistake(
+        "no-cluster",
+        f"There is no DB cluster `{name}` in the region.",
+        f"The cluster `{name}`.",
+        explanation or "A cell above creates it. Run that cell, and read the last line it prints.",
+    )
 
 
 def available(cluster: Document) -> Document:
@@ -92,29 +106,6 @@ def rows_of(
 def led_to(region: RegionView, host: str, since: datetime | None = None) -> Counter[str]:
     """How many connections to a host name the router led to each instance, since a moment."""
     return Counter(item.instance for item in region.connections(host) if since is None or item.at >= since)
-
-
-def number(evidence: Evidence, name: str) -> float:
-    """A number that the notebook holds. Raises Mistake `not-a-number`."""
-    return as_number(need(evidence, name), name)
-
-
-def as_number(value: Any, name: str) -> float:
-    """A number as people write it, `"$1,234.50"` too. Raises Mistake `not-a-number`."""
-    try:
-        return float(value.strip().removeprefix("$").replace(",", "") if isinstance(value, str) else value)
-    except (TypeError, ValueError):
-        text = isinstance(value, str) and any(map(str.isdecimal, value))
-        raise Mistake(
-            "not-a-number",
-            f"`{name}` holds {str(value)[:100]!r}, which is text."
-            if text
-            else f"`{name}` holds {str(value)[:100]}.",
-            "One number.",
-            "Give the number alone, without a unit."
-            if text
-            else "Is there still a `...` in the answer cell, or a function without a `return`?",
-        ) from None
 
 
 def names(found: Iterable[str]) -> str:
@@ -261,3 +252,122 @@ def _written(region: RegionView, first_line: str, table: str) -> list[tuple[date
             "The number from the program's loop, in a column `number`.",
             "You may add columns to the table, but keep this one.",
         ) from None
+
+
+# Values as people type them, and as psql, a driver or the AWS CLI hands them over.
+#
+# What is meant is read. Where that would take a guess, the card shows the value, and says which form is expected.
+
+NUMBER = re.compile(r"[-+]?(\d{1,3}(,\d{3})+|[\d_]+|(?=\.\d))(\.\d*)?(e[-+]?\d+)?", re.IGNORECASE)
+SHOWN = 100
+"""Characters of a value that a card shows."""
+
+
+def number(evidence: Evidence, name: str) -> float:
+    """A number that the notebook holds. Raises Mistake `not-a-number`."""
+    return as_number(need(evidence, name), name)
+
+
+def as_number(value: Any, name: str) -> float:
+    """A number as people write it, `"$1,234.50"` too, or alone in a row. Raises Mistake `not-a-number`."""
+    found = alone(value)
+    if isinstance(found, str):
+        found = found.removeprefix("$").removesuffix("$").strip()
+        # "0,125" is no thousand, whatever "1,125" may be.
+        if NUMBER.fullmatch(found) and not found.startswith("0,"):
+            with suppress(ValueError):
+                return float(found.replace(",", ""))
+    elif isinstance(found, int | float) and not math.isnan(found):
+        return float(found)
+    if not isinstance(found, str):
+        why = "Which one of these do you mean?" if found and isinstance(found, list | tuple | dict) else ""
+    elif re.fullmatch(r"-?\d+,\d+", found):
+        why = "Write it with a decimal point, not a comma."
+    elif re.fullmatch(r"\D{0,10}\d[\d.,]*\D{0,20}", found):
+        why = "Give the number alone, without a unit or other words."
+    else:
+        why = (
+            "Is there still a `...` in the answer cell?" if "..." in found else "That's text. Is it an error?"
+        )
+    raise Mistake("not-a-number", holds(name, value), "One number.", why)
+
+
+def numbers(evidence: Evidence, name: str, count: int | None = None) -> list[float]:
+    """A list of numbers, of so many if `count` says so. Raises Mistake `not-numbers`, `not-a-number`."""
+    value = need(evidence, name)
+    found = meant(value)
+    if isinstance(found, str):
+        found = re.split(r"[,;]?\s+|;", found) if re.search(r"[\s;]", found) else found.split(",")
+    if not isinstance(found, list | tuple):
+        found = [found]
+    if count not in (None, len(found)) or any(isinstance(alone(item), list | dict) for item in found):
+        raise Mistake("not-numbers", holds(name, value), f"A list of {f'{count} ' if count else ''}numbers.")
+    return [as_number(item, f"{name}[{place}]") for place, item in enumerate(found)]
+
+
+def word(evidence: Evidence, name: str) -> str:
+    """One name, code or other piece of text. Raises Mistake `not-text`."""
+    return as_word(need(evidence, name), name)
+
+
+def as_word(value: Any, name: str) -> str:
+    """Text without the quotes, blanks or row around it. Raises Mistake `not-text`."""
+    found = alone(value)
+    if not isinstance(found, str | int | float):
+        raise Mistake("not-text", holds(name, value), "One piece of text, in quotes.")
+    return str(found)
+
+
+def words(evidence: Evidence, name: str) -> list[str]:
+    """Names that have no blanks in them: in a list, in rows, or all in one string. Raises Mistake `not-names`."""
+    value = need(evidence, name)
+    found = meant(value)
+    items = [alone(item) for item in found] if isinstance(found, list | tuple | dict) else [found]
+    if not all(isinstance(item, str | int) for item in items):
+        raise Mistake("not-names", holds(name, value), "A list of names.")
+    return [each for item in items for each in re.split(r"[,;\s]+", str(item)) if each]
+
+
+def mapping(evidence: Evidence, name: str, *keys: str) -> dict[str, Any]:
+    """A dictionary that has these keys; a list of pairs will do. Raises Mistake `not-a-dictionary`."""
+    value = need(evidence, name)
+    found = meant(value)
+    if isinstance(found, list) and all(isinstance(item, list | tuple) and len(item) == 2 for item in found):
+        found = {str(key): item for key, item in found}
+    expected = f"A dictionary with the keys {', '.join(map(repr, keys))}." if keys else "A dictionary."
+    if not isinstance(found, dict):
+        raise Mistake("not-a-dictionary", holds(name, value), expected)
+    if missing := [key for key in keys if key not in found]:
+        raise Mistake("not-a-dictionary", holds(name, value), expected, f"It has no key {missing[0]!r}.")
+    return {str(key): item for key, item in found.items()}
+
+
+def amounts(evidence: Evidence, name: str, *keys: str) -> dict[str, float]:
+    """A dictionary with a number for each of these keys. Raises Mistake `not-a-dictionary`, `not-a-number`."""
+    found = mapping(evidence, name, *keys)
+    return {key: as_number(found[key], f'{name}["{key}"]') for key in keys}
+
+
+def meant(value: Any) -> Any:
+    """The value, or what it spells: the AWS CLI prints JSON, which `!aws` hands over as a list of lines."""
+    lines = isinstance(value, list) and all(isinstance(line, str) for line in value)
+    text = "\n".join(value) if lines else value
+    if isinstance(text, str) and text.strip().startswith(("[", "{", "(", '"', "'")):
+        for read in (json.loads, ast.literal_eval):
+            with suppress(ValueError, TypeError, SyntaxError, RecursionError, MemoryError):
+                return json.loads(json.dumps(read(text.strip())))
+    return value.strip() if isinstance(value, str) else value
+
+
+def alone(value: Any) -> Any:
+    """What is meant, out of the list, row or dictionary in which it is the only thing."""
+    value = meant(value)
+    while isinstance(value, list | tuple | dict) and len(value) == 1:
+        value = meant(next(iter(value.values() if isinstance(value, dict) else value)))
+    return value
+
+
+def holds(name: str, value: Any) -> str:
+    """What a card says that it saw in a variable."""
+    shown = repr(value)
+    return f"`{name}` holds {shown[:SHOWN]}{' …' if len(shown) > SHOWN else '.'}"

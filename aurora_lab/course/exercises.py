@@ -185,8 +185,9 @@ def need(evidence: Evidence, name: str) -> Any:
             "no-answer",
             seen=f"There is nothing in the variable `{name}` yet.",
             expected=f"Your answer cell leaves its result in a variable named `{name}`.",
-            explanation="Run your answer cell before the check. If it ends with an error, fix that first. If it "
-            "doesn't, look at what you stored: is it still `...`, or is it `None`, because a function has no `return`?",
+            explanation="Run your answer cell before the check. If it ends with an error, fix that first: on a second "
+            "run, leave out what creates something that already exists. If it doesn't, look at what you stored: is it "
+            "still `...`, or is it `None`, because a function has no `return`?",
         )
     return evidence[name]
 

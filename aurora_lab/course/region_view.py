@@ -130,6 +130,15 @@ class RegionView:
         """The DB cluster as DescribeDBClusters shows it, or None."""
         return self._one("describe_db_clusters", "DBClusters", DBClusterIdentifier=identifier)
 
+    def new_name(self, identifier: str) -> str | None:
+        """What the cluster is called now that was renamed from this identifier; None if there is none."""
+        for cluster in self._all("describe_db_clusters", "DBClusters"):
+            name = cluster["DBClusterIdentifier"]
+            renamed = f"Renamed cluster from {identifier} to {name}."
+            if any(event["Message"] == renamed for event in self.events(name)):
+                return str(name)
+        return None
+
     def global_cluster(self, identifier: str) -> Document | None:
         """The global database as DescribeGlobalClusters shows it, or None."""
         return self._one("describe_global_clusters", "GlobalClusters", GlobalClusterIdentifier=identifier)

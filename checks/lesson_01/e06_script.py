@@ -1,9 +1,9 @@
 from collections import Counter
 
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import Document, RegionView
 
-from ..looks import cluster_of, led_to, names, running_writer, tally
+from ..looks import cluster_of, holds, led_to, names, running_writer, tally, word, words
 from .looks import CLUSTER, orders, psql, span
 
 SCRIPTS_ORDERS = (301, 330)
@@ -96,13 +96,13 @@ def check_script(region: RegionView, evidence: Evidence) -> Passed:
     connections it has just made to them.
     """
     cluster = cluster_of(region, CLUSTER)
-    to_write, to_read = need(evidence, "to_write"), need(evidence, "to_read")
-    if not isinstance(to_write, list) or not isinstance(to_read, str):
+    to_write, to_read = words(evidence, "to_write"), word(evidence, "to_read")
+    if isinstance(evidence["to_write"], str) or not isinstance(evidence["to_read"], str):
         raise Mistake(
             "not-a-list",
-            f"`to_write` is {str(to_write)[:80]}, and `to_read` is {str(to_read)[:80]}.",
+            f"{holds('to_write', evidence['to_write'])} {holds('to_read', evidence['to_read'])}",
             "A list of host names, and a single host name.",
-            "Keep the brackets around what `to_write` holds. Without them, the script treats each letter as a host.",
+            "The script needs brackets around what `to_write` holds, and none around `to_read`.",
         )
     writer = running_writer(region, cluster)
     first, last = SCRIPTS_ORDERS

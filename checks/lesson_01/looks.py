@@ -1,11 +1,10 @@
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Any
 
 from aurora_lab.course.exercises import Evidence, Mistake, need
 from aurora_lab.course.region_view import Login, RegionView, SqlError
 
-from ..looks import moment
+from ..looks import alone, as_number, holds, moment
 
 CLUSTER = "bakery"
 LOGIN = Login("baker", "fresh-bread-1", "bakery")
@@ -92,36 +91,34 @@ def failovers(region: RegionView, since: datetime) -> list[tuple[datetime, str]]
 
 
 def number(evidence: Evidence, name: str) -> float:
-    """A number that the notebook holds, also as psql printed it. Raises Mistake."""
-    value: Any = need(evidence, name)
-    if isinstance(value, list) and len(value) == 1:
-        value = value[0]
-    try:
-        return float(value)
-    except (TypeError, ValueError):
-        if value == []:
-            raise Mistake(
-                "nothing-printed",
-                f"`{name}` is an empty list: psql printed nothing.",
-                "One number, as `psql -At` prints it.",
-                "Was its statement empty? In a line that uses `$WRITER`, Python variables come out empty: write out "
-                "the statement, or put it into `os.environ`.",
-            ) from None
-        if '"{"' in str(value):
-            raise Mistake(
-                "braces",
-                f"`{name}` holds {str(value)[:100]} …",
-                "One number, as `psql -At` prints it.",
-                "In a line that uses `$WRITER`, `{...}` isn't replaced by a Python variable: write out the statement, "
-                "or put it into `os.environ`.",
-            ) from None
+    """A number that the notebook holds, with a word on what psql may have printed instead. Raises Mistake."""
+    value = need(evidence, name)
+    expected = "One number, as `psql -At` prints it."
+    if value == []:
+        raise Mistake(
+            "nothing-printed",
+            f"`{name}` is an empty list: psql printed nothing.",
+            expected,
+            "Was its statement empty? In a line that uses `$WRITER`, Python variables come out empty: write out "
+            "the statement, or put it into `os.environ`.",
+        )
+    if '"{"' in str(value):
+        raise Mistake(
+            "braces",
+            holds(name, value),
+            expected,
+            "In a line that uses `$WRITER`, `{...}` isn't replaced by a Python variable: write out the statement, "
+            "or put it into `os.environ`.",
+        )
+    if isinstance(alone(value), list) or "error" in str(value).lower():
         raise Mistake(
             "not-a-number",
-            f"`{name}` holds {str(value)[:100]}.",
-            "One number, as `psql -At` prints it.",
+            holds(name, value),
+            expected,
             "If it's an error, read what it says: the SQL after `-c` belongs in double quotes. If it's rows, count "
             "them with `count(*)`. `psql -At` prints just the value.",
-        ) from None
+        )
+    return as_number(value, name)
 
 
 # What wrong answers are made of.

@@ -1,6 +1,7 @@
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView, SqlError
 
+from ..looks import word
 from .looks import LOGIN, SHOP, available, the_database
 
 GIB, SIZE = 20, "db.r6g.large"
@@ -42,8 +43,8 @@ _NO_SHOP = 'remove("rds-shop")\n'
         ),
         "no-database": Wrong(
             _make("MultiAZ=True") + _STANDBY,
-            "Without `DBName`, the server is there, but it has no database named `shop`. Remove rds-shop, and create "
-            "it again.",
+            'The server is there, but it needs `DBName="shop"` and the login from above, `**LOGIN`. Which one did the '
+            "call lack? Remove rds-shop, and create it again.",
             _NO_SHOP,
         ),
         "other-class": Wrong(
@@ -75,7 +76,12 @@ def check_make(region: RegionView, evidence: Evidence) -> Passed:
             "single-az", f"`{SHOP}` has no standby: MultiAZ is false.", "An instance with a standby."
         )
     if found["AllocatedStorage"] != GIB:
-        raise Mistake("other-size", f"It has {found['AllocatedStorage']} GiB of storage.", f"{GIB} GiB.")
+        raise Mistake(
+            "other-size",
+            f"It has {found['AllocatedStorage']} GiB of storage.",
+            f"{GIB} GiB.",
+            "Storage can't shrink. Remove rds-shop, and create it again.",
+        )
     if found["DBInstanceClass"] != SIZE:
         raise Mistake("other-class", f"It has the class {found['DBInstanceClass']}.", f"The class {SIZE}.")
     try:
@@ -87,7 +93,7 @@ def check_make(region: RegionView, evidence: Evidence) -> Passed:
             "You can connect.",
         ) from error
     there = found["SecondaryAvailabilityZone"]
-    if (told := need(evidence, "standby")) != there:
+    if (told := word(evidence, "standby")) != there:
         raise Mistake(
             "other-az" if told == found["AvailabilityZone"] else "no-az",
             f"`standby` is {str(told)[:60]}; the primary is in {found['AvailabilityZone']}.",

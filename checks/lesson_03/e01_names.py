@@ -1,7 +1,7 @@
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, led_to, names
+from ..looks import as_word, cluster_of, led_to, mapping, names
 from .looks import CLUSTER, own_name
 
 
@@ -69,18 +69,14 @@ _WRITER, _READER, _INSTANCE = "tickets.cluster-{label}", "tickets.cluster-ro-{la
 def check_names(region: RegionView, evidence: Evidence) -> Passed:
     """The three names as the API gives them, and a connection to each."""
     cluster = cluster_of(region, CLUSTER)
-    hosts = need(evidence, "hosts")
-    if not isinstance(hosts, dict):
-        raise Mistake(
-            "not-a-dictionary", f"`hosts` is {str(hosts)[:80]}.", "Three keys, each with a host name."
-        )
+    hosts = mapping(evidence, "hosts", "writer", "reader", "tickets-2")
     wanted = {
         "writer": cluster["Endpoint"],
         "reader": cluster["ReaderEndpoint"],
         "tickets-2": own_name(region, "tickets-2"),
     }
     for key, host in wanted.items():
-        given = str(hosts.get(key, "")).strip().lower()
+        given = as_word(hosts[key], f'hosts["{key}"]').lower()
         if given != host:
             kind = "instance" if key == "tickets-2" else key
             fixed = kind != "instance" and given in {

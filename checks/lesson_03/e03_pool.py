@@ -1,9 +1,9 @@
 from collections import Counter
 
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need_lines
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, names, number, tally, writer_of
+from ..looks import cluster_of, names, number, tally, words, writer_of
 from .looks import CLUSTER, own_name
 
 POOL = 20
@@ -83,7 +83,7 @@ def check_pool(region: RegionView, evidence: Evidence) -> Passed:
     """
     cluster = cluster_of(region, CLUSTER)
     writer = writer_of(cluster)
-    answers = Counter(need_lines(evidence, "answers"))
+    answers = Counter(words(evidence, "answers"))
     if not answers:
         raise Mistake(
             "no-pool",

@@ -72,6 +72,13 @@ rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="tickets")
 def check_rename(region: RegionView, _evidence: Evidence) -> Passed:
     """The cluster has its new name, and ticket 100 came by its new endpoint."""
     cluster = region.cluster(RENAMED)
+    if cluster is None and (other := region.new_name(CLUSTER) or region.new_name(RENAMED)):
+        raise Mistake(
+            "renamed",
+            f"The cluster is called `{other}` now.",
+            f"The name `{RENAMED}`.",
+            f'Rename it once more, with `DBClusterIdentifier="{other}"`.',
+        )
     if cluster is None:
         raise Mistake(
             "no-new-name",

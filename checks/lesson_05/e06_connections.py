@@ -8,11 +8,10 @@ from aurora_lab.course.exercises import (
     Wrong,
     exercise,
     need,
-    need_lines,
 )
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, led_to, names, tally, writer_of
+from ..looks import cluster_of, led_to, names, tally, words, writer_of
 from .looks import CLUSTER
 
 MIN_CONNECTIONS = 10
@@ -83,9 +82,7 @@ def check_connections(region: RegionView, evidence: Evidence) -> Passed:
         found = need(evidence, name)
         if isinstance(found, list) and any(isinstance(item, list) for item in found):
             raise Mistake("lists-in-a-list", f"`{name}` is a list of lists.", "A list of instance names.")
-    from_writer, from_reader = (
-        Counter(need_lines(evidence, name)) for name in ("from_writer", "from_reader")
-    )
+    from_writer, from_reader = (Counter(words(evidence, name)) for name in ("from_writer", "from_reader"))
     cluster = cluster_of(region, CLUSTER)
     writer = writer_of(cluster)
     readers = set(region.instances(CLUSTER)) - {writer}

@@ -1,7 +1,7 @@
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import names
+from ..looks import names, word
 from .looks import (
     CLUSTER,
     CONNECTIONS,
@@ -123,9 +123,14 @@ def check_dead(region: RegionView, evidence: Evidence) -> Passed:
             f"{LOAD} passengers.",
             "Call `board(8)`, then `watch(4, minutes=6)`.",
         )
-    state = str(need(evidence, "state"))
+    state = word(evidence, "state")
     if state != "INSUFFICIENT_DATA":
-        raise Mistake("other-state", f"`state` is {state[:60]}.", "The state that CloudWatch shows.")
+        raise Mistake(
+            "other-state" if state in ("OK", "ALARM") else "no-state",
+            f"`state` is {state[:60]}.",
+            "The state that CloudWatch shows.",
+            "An alarm's state is the text in its field `StateValue`.",
+        )
     return Passed(
         f"{len(came)} connections to the reader endpoint, all of them on {WRITER}. No readers. The alarm: "
         f"{state}."

@@ -88,7 +88,7 @@ def check_first(region: RegionView, evidence: Evidence) -> Passed:
     told = number(evidence, "made")
     if told != len(found):
         raise Mistake(
-            "other-number",
+            "other-number" if told == len(readers) else "miscounted",
             f"`made` is {told:g}. There are {len(readers)} readers, {len(BY_HAND)} of them added by hand.",
             "The number that auto scaling added.",
         )

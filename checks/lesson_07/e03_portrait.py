@@ -1,8 +1,8 @@
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import names
-from .looks import BY_HAND, name_list, own, the_readers
+from ..looks import alone, mapping, names, words
+from .looks import BY_HAND, own, the_readers
 
 _PORTRAIT = """
 one = readers()[max(readers(), key=lambda name: readers()[name]["PromotionTier"])]
@@ -60,7 +60,7 @@ def check_portrait(region: RegionView, evidence: Evidence) -> Passed:
     """The names of the readers that were made, and their class, tier and tag."""
     readers = the_readers(region)
     found = own(readers)
-    told = set(name_list(evidence, "own"))
+    told = set(words(evidence, "own"))
     if not found:
         raise Mistake(
             "none-made",
@@ -87,14 +87,14 @@ def check_portrait(region: RegionView, evidence: Evidence) -> Passed:
         "tier": one["PromotionTier"],
         "tag": one["TagList"][0]["Key"],
     }
-    portrait = need(evidence, "portrait")
+    portrait = mapping(evidence, "portrait")
     expected = "The class, the tier, and the key of the tag of a reader that auto scaling added."
     seen = f"`portrait` is {str(portrait)[:120]}."
-    if not isinstance(portrait, dict) or set(portrait) != set(wanted):
+    if set(portrait) != set(wanted):
         raise Mistake("no-portrait", seen, expected, 'Write it as `{"class": ..., "tier": ..., "tag": ...}`.')
-    if any(str(portrait[key]) != str(wanted[key]) for key in ("class", "tier")):
+    if any(str(alone(portrait[key])) != str(wanted[key]) for key in ("class", "tier")):
         raise Mistake("other-portrait", seen, expected)
-    if portrait["tag"] != wanted["tag"]:
+    if alone(portrait["tag"]) != wanted["tag"]:
         raise Mistake("other-tag", seen, expected)
     return Passed(
         f"{len(found)} readers with class {wanted['class']}, tier {wanted['tier']}, and the tag {wanted['tag']}."

@@ -1,10 +1,10 @@
 import math
 
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.target_tracking import HIGH_POINTS, LOW_POINTS, LOW_SHARE
 
-from ..looks import number
+from ..looks import number, numbers
 from .looks import CONNECTIONS, the_tracking
 
 CPU_TARGET = 70.0
@@ -86,19 +86,8 @@ def check_alarms(region: RegionView, evidence: Evidence) -> Passed:
 
 
 def _pair(evidence: Evidence, name: str) -> tuple[float, float]:
-    value = need(evidence, name)
-    if (
-        not isinstance(value, list)
-        or len(value) != 2
-        or not all(isinstance(item, int | float) for item in value)
-    ):
-        raise Mistake(
-            "not-a-pair",
-            f"`{name}` is {str(value)[:100]}.",
-            "A pair of two numbers.",
-            "For example, `(2, 7)`.",
-        )
-    return (float(value[0]), float(value[1]))
+    threshold, minutes = numbers(evidence, name, 2)
+    return threshold, minutes
 
 
 def _close(told: tuple[float, float], wanted: tuple[float, float]) -> bool:

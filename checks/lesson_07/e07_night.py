@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import names
-from .looks import BY_HAND, CLUSTER, UNREGISTERED, name_list, own, the_readers, the_target
+from ..looks import alone, names, words
+from .looks import BY_HAND, CLUSTER, UNREGISTERED, own, the_readers, the_target
 
 REASON = "AlreadyAtMinCapacity"
 
@@ -73,7 +73,7 @@ def check_night(region: RegionView, evidence: Evidence) -> Passed:
             "deregistered", "The cluster isn't registered anymore.", "A target with a minimum of 0."
         )
     target = the_target(region)
-    reason = str(need(evidence, "reason"))
+    reason = str(alone(need(evidence, "reason")))
     if REASON in reason and reason != REASON:
         raise Mistake(
             "more-than-the-code",
@@ -101,7 +101,7 @@ def check_night(region: RegionView, evidence: Evidence) -> Passed:
             'Auto scaling doesn\'t remove yours. Add the missing ones again, for example with `add("rail-2", '
             'size="db.t4g.medium")`.',
         )
-    left = name_list(evidence, "left")
+    left = words(evidence, "left")
     if set(left) != set(readers):
         raise Mistake(
             "other-names",

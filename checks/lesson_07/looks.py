@@ -1,10 +1,10 @@
 from collections.abc import Iterable
 from datetime import datetime
 
-from aurora_lab.course.exercises import Evidence, Mistake, need
+from aurora_lab.course.exercises import Mistake
 from aurora_lab.course.region_view import Document, RegionView
 
-from ..looks import names
+from ..looks import cluster_of, names
 
 CLUSTER, USER = "rail", "announcer"
 WRITER = "rail-1"
@@ -19,11 +19,12 @@ def the_readers(region: RegionView) -> dict[str, Document]:
     """All instances but the writer. Mistake where there is no cluster or no writer."""
     found = region.instances(CLUSTER)
     if WRITER not in found:
+        cluster_of(region, CLUSTER)
         raise Mistake(
-            "no-cluster",
-            f"There's no DB cluster `{CLUSTER}` with the writer `{WRITER}`.",
-            "This lesson's cluster.",
-            "Run the cells at the start of the lesson: they create it.",
+            "no-instance",
+            f"The DB cluster `{CLUSTER}` has no instance `{WRITER}`.",
+            "This lesson's writer.",
+            "A cell at the start of the lesson creates it.",
         )
     return {name: item for name, item in found.items() if name != WRITER}
 
@@ -91,16 +92,6 @@ def scale_outs(region: RegionView) -> list[Document]:
 def added_by_policy(region: RegionView) -> list[tuple[datetime, datetime]]:
     """Begin and end of each scale-out, oldest first."""
     return [(item["StartTime"], item["EndTime"]) for item in scale_outs(region)]
-
-
-def name_list(evidence: Evidence, name: str) -> list[str]:
-    """A list of names of the notebook. Raises Mistake."""
-    value = need(evidence, name)
-    if not isinstance(value, list) or not all(isinstance(item, str) for item in value):
-        raise Mistake(
-            "not-names", f"`{name}` is {str(value)[:100]}.", "A list of names.", 'For example, `["rail-2"]`.'
-        )
-    return value
 
 
 # What wrong answers are made of.

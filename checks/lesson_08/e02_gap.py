@@ -1,10 +1,7 @@
-from collections.abc import Sequence
-from typing import Any
-
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import names
+from ..looks import amounts, mapping
 from .looks import failed_over, the_gate
 
 CLOSE_SECONDS = 0.5
@@ -85,7 +82,7 @@ def check_gap(region: RegionView, evidence: Evidence) -> Passed:
     gates = {name: failed_over(the_gate(region, name)) for name in ("planned", "killed")}
     _was(evidence, "planned", KILLED, "killed")
     _was(evidence, "killed", PLANNED, "told to stop")
-    told = numbers(evidence, "longest", list(gates))
+    told = amounts(evidence, "longest", *gates)
     for name, gate in gates.items():
         least = gate.gap - max(CLOSE_SECONDS, 0.3 * gate.gap)
         if not least <= told[name] <= gate.most + CLOSE_SECONDS:
@@ -105,26 +102,10 @@ def check_gap(region: RegionView, evidence: Evidence) -> Passed:
 
 def _was(evidence: Evidence, gate: str, signs: tuple[str, ...], how: str) -> None:
     """Raises Mistake if the writer of a gate ended this way, by what `watch` told. Earlier notebooks don't keep it."""
-    story = str((evidence.get("stories") or {}).get(gate, ""))
+    story = str(mapping(evidence, "stories").get(gate, "")) if evidence.get("stories") else ""
     if any(sign in story for sign in signs):
         raise Mistake(
             "same-incident",
             f"At the gate `{gate}`, the writer was {how}.",
             "A planned failover at one gate, and a writer that's killed at the other.",
         )
-
-
-def numbers(evidence: Evidence, name: str, keys: Sequence[str]) -> dict[str, float]:
-    """A dictionary of numbers in the notebook. Raises Mistake."""
-    value: Any = need(evidence, name)
-    good = isinstance(value, dict) and all(
-        isinstance(value.get(key), int | float) and not isinstance(value.get(key), bool) for key in keys
-    )
-    if not good:
-        raise Mistake(
-            "not-numbers",
-            f"`{name}` is {str(value)[:100]}.",
-            f"A dictionary with a number for each of {names(keys)}.",
-            f'Like this: `{{"{keys[0]}": 1, ...}}`.',
-        )
-    return {key: float(value[key]) for key in keys}

@@ -3,6 +3,7 @@ from typing import Any
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
+from ..looks import meant
 from .looks import failovers
 
 MULTI_AZ = frozenset({"0013", "0049", "0050", "0051", "0065"})
@@ -77,7 +78,7 @@ for name in members():
 )
 def check_log(region: RegionView, evidence: Evidence) -> Passed:
     """Each failover of the log, with the id of its start and the new writer."""
-    told = _pairs(need(evidence, "story"))
+    told = _pairs(meant(need(evidence, "story")))
     found = failovers(region)
     wanted = [("0072" if item.same_az else "0073", item.to) for item in found]
     ids = {number for number, _ in told}
@@ -119,6 +120,8 @@ def check_log(region: RegionView, evidence: Evidence) -> Passed:
 
 def _pairs(story: Any) -> list[tuple[str, str]]:
     """The learner's pairs, ids without the words around them. Raises Mistake."""
+    if isinstance(story, list):
+        story = [list(item.values()) if isinstance(item, dict) else item for item in story]
     if not isinstance(story, list) or not all(isinstance(item, list) and len(item) == 2 for item in story):
         raise Mistake(
             "not-pairs",

@@ -1,8 +1,9 @@
 from typing import Any
 
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
+from ..looks import mapping
 from .looks import failed_over, failovers, the_gate
 
 SLACK_SECONDS = 4.0
@@ -74,14 +75,7 @@ _NO_AFTER = "settle()\nask(\"delete from payment where gate = 'after'\")\n"
 def check_settings(region: RegionView, evidence: Evidence) -> Passed:
     """After the kill the gate was not long behind Aurora's own part; the settings are those that do it."""
     after = failed_over(the_gate(region, "after"))
-    settings = need(evidence, "settings")
-    if not isinstance(settings, dict):
-        raise Mistake(
-            "not-settings",
-            f"`settings` is {str(settings)[:100]}.",
-            "A dictionary of settings.",
-            "Start from the two settings that are already in the cell.",
-        )
+    settings = mapping(evidence, "settings")
     own = [item for item in failovers(region) if after.held(item.started)]
     if not own:
         raise Mistake(

@@ -3,7 +3,7 @@ from collections import Counter
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import names
+from ..looks import as_number, mapping, meant, names, words
 from .looks import rows
 
 DOUBTED = range(601, 605)
@@ -69,15 +69,17 @@ def check_doubt(region: RegionView, evidence: Evidence) -> Passed:
     twice = [str(car) for car in DOUBTED if count[car] > 1]
     missing = [str(car) for car in DOUBTED if not count[car]]
     kept = {str(car) for car, paid in found if paid == "at the gate"}
-    told = need(evidence, "stored")
+    told = meant(need(evidence, "stored"))
     if twice:
         raise Mistake("twice", f"Twice in `ticket`: {names(twice)}.", "Each of the four, once.")
     if missing:
         raise Mistake("missing", f"Not in `ticket`: {names(missing)}.", "Each of the four, once.")
+    if isinstance(told, list) and told and all(isinstance(item, list) and len(item) == 2 for item in told):
+        told = mapping(evidence, "stored")
     if isinstance(told, dict):
-        told_there = {key for key, value in told.items() if value == 1}  # or how often
-    else:  # only those that were there
-        told_there = {str(car) for car in told} if isinstance(told, list) else None
+        told_there = {str(car) for car in told if as_number(told[car], f"stored[{car}]") == 1}
+    else:
+        told_there = set(words(evidence, "stored"))
     if told_there != kept:
         raise Mistake(
             "other-answer",

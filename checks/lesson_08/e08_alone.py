@@ -136,6 +136,15 @@ def _outage(region: RegionView, gate: Gate) -> tuple[datetime, str]:
 
 def _nobody(region: RegionView, gate: Gate, moment: datetime, zone: str) -> Mistake:
     """Why the gate stayed with its only instance."""
+    writer = region.instances(CLUSTER).get(gate.instances[0])
+    if writer and writer["AvailabilityZone"] != zone:
+        return Mistake(
+            "writer-elsewhere",
+            f"{zone} failed, but {gate.instances[0]} took the payments, in {writer['AvailabilityZone']}.",
+            "The AZ of the only instance fails.",
+            f'Is it left from an earlier try? If {zone} is still down, run `lab.fault("az", "{zone}", "undo")`. Then '
+            'start over with `zone = keep_only("toll-1")`.',
+        )
     made = [
         item
         for name, item in region.instances(CLUSTER).items()

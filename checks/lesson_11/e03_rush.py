@@ -3,7 +3,7 @@ from collections import Counter
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import number
+from ..looks import mapping, number
 from .looks import CONFLICT, CUSTOMERS, crowd, last_rush, rows
 
 _RUSH = "happy, tries = rush(sale)\n"
@@ -130,7 +130,7 @@ def check_rush(region: RegionView, evidence: Evidence) -> Passed:
         )
     if crowd(rush) < 2:
         raise Mistake("one-at-a-time", f"{seen} No two sales ran at the same time.", expected)
-    trial = evidence.get("trial") or {}
+    trial = mapping(evidence, "trial") if evidence.get("trial") else {}
     if trial.get("hidden"):
         raise Mistake(
             "catches-everything",

@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import Document, RegionView
 
-from ..looks import cluster_of
+from ..looks import cluster_of, word
 from .looks import LAST, LIBRARY, OWN, loans, remove, span, take_snapshot
 
 _MOVE = take_snapshot("library-move", "library")
@@ -90,7 +90,7 @@ def _with_key(cluster: Document, evidence: Evidence) -> None:
     expected = "The key in the variable `key`."
     if not cluster.get("KmsKeyId"):
         raise Mistake("still-awss-key", seen, expected)
-    key = str(evidence.get("key") or "")
+    key = word(evidence, "key") if evidence.get("key") else ""
     if str(cluster["KmsKeyId"]).endswith("alias/aws/rds"):
         raise Mistake("managed-key", seen, expected)
     if key and key != cluster["KmsKeyId"]:

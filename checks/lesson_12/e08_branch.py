@@ -1,6 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
+from ..looks import cluster_of
 from .looks import BRANCH, LIBRARY, branch_of, remove, restore
 
 DAYS, DAY = 3, 24 * 60 * 60
@@ -65,6 +66,7 @@ def _create(how: str) -> str:
 )
 def check_branch(region: RegionView, _evidence: Evidence) -> Passed:
     """The library has a branch pr-7 that lives for three days."""
+    cluster_of(region, LIBRARY)
     if BRANCH not in region.branches(LIBRARY) and region.cluster(BRANCH):
         raise Mistake(
             "a-clone", f"`{BRANCH}` is a DB cluster of its own.", f"A branch `{BRANCH}` of `{LIBRARY}`."

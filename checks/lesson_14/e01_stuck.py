@@ -1,9 +1,7 @@
-from typing import Any
-
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import names, number, running_writer
+from ..looks import names, number, running_writer, word
 from .looks import CLUSTER, OWNER, the_cluster
 
 SESSIONS = "select count(*) from pg_stat_activity where usename = %s and backend_type = 'client backend'"
@@ -61,7 +59,7 @@ found = florist.each(pool, query)
 )
 def check_stuck(region: RegionView, evidence: Evidence) -> Passed:
     """As many connections as the shop's user has on readers, and where."""
-    told, where = number(evidence, "stuck"), _name(need(evidence, "where"))
+    told, where = number(evidence, "stuck"), word(evidence, "where")
     found = stuck_sessions(region)
     total = sum(found.values())
     if not total:
@@ -100,10 +98,3 @@ def stuck_sessions(region: RegionView) -> dict[str, int]:
     writer = running_writer(region, the_cluster(region))
     readers = [name for name in region.instances(CLUSTER) if name != writer]
     return {name: int(region.sql(name, SESSIONS, OWNER)[0][0]) for name in readers}
-
-
-def _name(value: Any) -> str:
-    """A name, also where it is the only thing in a row or a list."""
-    while isinstance(value, list) and len(value) == 1:
-        value = value[0]
-    return str(value).strip()

@@ -3,7 +3,7 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import moment
+from ..looks import amounts, meant, moment
 from .looks import CLUSTER, ask
 
 FIVE = 5
@@ -58,29 +58,30 @@ _COUNT = 'alive = {"direct": florist.alive(direct), "through": florist.alive(thr
 )
 def check_alive(region: RegionView, evidence: Evidence) -> Passed:
     """No direct connection survived the failover, and all five at the proxy did."""
-    alive = need(evidence, "alive")
+    alive = meant(need(evidence, "alive"))
     if not isinstance(alive, dict) or not {"direct", "through"} <= set(alive):
         raise Mistake(
             "other-shape",
             f"`alive` is {str(alive)[:100]}.",
             "The numbers that the answer cell computes at the end.",
         )
+    alive = amounts(evidence, "alive", "direct", "through")
     first = ask(region, "select extract(epoch from min(at))::float8 from visits")[0][0]
     failed_over = first is not None and failed_over_since(region, moment(first))
     if alive["direct"] or not failed_over:
         raise Mistake(
             "still-connected",
-            f"{alive['direct']} of the direct connections still answer.",
+            f"{alive['direct']:g} of the direct connections still answer.",
             "A failover while all ten are open.",
         )
     if alive["through"] < FIVE:
         raise Mistake(
             "not-at-the-proxy",
-            f"{alive['through']} of the connections in `through` still answer.",
+            f"{alive['through']:g} of the connections in `through` still answer.",
             f"All {FIVE}.",
         )
     return Passed(
-        f"After the failover, none of the direct connections worked, and all {alive['through']} others did."
+        f"After the failover, none of the direct connections worked, and all {alive['through']:g} others did."
     )
 
 

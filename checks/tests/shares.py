@@ -12,7 +12,7 @@ import pytest
 
 from side_by_side import unit
 
-RUNS = ("proof", "untouched", "on_containers")
+RUNS = ("proof", "slipped", "untouched", "on_containers")
 """Fixtures that run a lesson's notebook: every test with the same one looks at the same run."""
 
 

@@ -1,41 +1,149 @@
-"""Values as people type them: what is meant is read, and a card names the slip, or says only what it saw."""
+"""Slips with a right answer: what is meant is read, and a card names the slip, or says only what it saw.
+
+The table of slips is in `slips.py`. It's tried on every exercise, in a run of the solved lesson.
+"""
 
 from __future__ import annotations
 
+import importlib
+import json
+from collections.abc import Callable
+from functools import cache
+from pathlib import Path
 from typing import Any
 
 import pytest
 
+import slips
+from aurora_lab.course.checker import CHECK_BROKE
 from aurora_lab.course.exercises import Mistake, load_lesson
+from aurora_lab.course.grading import grade as grading
 from aurora_lab.course.places import find_places
+from aurora_lab.course.region_view import RegionView
+from local_region import local_region
 
-EXERCISES = {"02.2": "02", "06.2": "06", "07.2": "07", "09.1": "09"}
-"""One that asks for a number in each of these lessons, which read it alike."""
-
-
-def read(exercise: str, value: Any) -> float:
-    check: Any = load_lesson(find_places().check_file(EXERCISES[exercise]))[exercise].check
-    found: float = check.__globals__["number"]({"answer": value}, "answer")
-    return found
+PLACES = find_places()
+LESSONS = {number: load_lesson(PLACES.check_file(number)) for number in PLACES.numbers()}
+LOOKS = importlib.import_module(f"{LESSONS['00']['00.2'].check.__module__.partition('.')[0]}.looks")
+EXERCISES = [(number, exercise) for number, lesson in LESSONS.items() for exercise in lesson.exercises]
 
 
-@pytest.mark.parametrize("exercise", EXERCISES)
 @pytest.mark.parametrize(
-    ("typed", "meant"),
-    [(12, 12), (0.5, 0.5), ("12", 12), (" 12.5 ", 12.5), ("$158.73", 158.73), ("$1,234.50", 1234.5)],
+    ("reader", "typed", "meant"),
+    [
+        *(("number", typed, 12) for typed in (12, "12", " 12.0\n", [" 12"], [[12]], [{"count": 12}], '"12"')),
+        *(("number", typed, 1234.5) for typed in ("$1,234.50", "1234.5 $", "1_234.5", "1.2345e3")),
+        *(("word", typed, "a-1") for typed in ("a-1", "a-1\n", ['"a-1"'], [["a-1"]], ["[", '  "a-1"', "]"])),
+        *(
+            ("words", typed, ["a", "b"])
+            for typed in ("a, b", ["a\tb"], [["a"], ["b"]], [{"n": "a"}, {"n": "b"}])
+        ),
+        *(
+            ("numbers", typed, [1, 2.5])
+            for typed in ("1, 2.5", "1,2.5", ["1", "2.5"], [[1], [2.5]], "[1, 2.5]")
+        ),
+        *(("mapping", typed, {"a": 1}) for typed in ({"a": 1}, [["a", 1]], '{"a": 1}', ["{'a':", "1}"])),
+    ],
 )
-def test_a_number_is_read_as_people_write_it(exercise: str, typed: object, meant: float) -> None:
-    assert read(exercise, typed) == meant
+def test_a_value_is_read_as_people_type_it(reader: str, typed: object, meant: object) -> None:
+    assert getattr(LOOKS, reader)({"answer": typed}, "answer") == meant
 
 
-@pytest.mark.parametrize("exercise", EXERCISES)
 @pytest.mark.parametrize(
     ("typed", "named"),
-    [("10 min", "without a unit"), ("about 3 %", "without a unit"), ("...", "`...`"), ("many", "`...`")],
+    [
+        ("10 min", "without a unit"),
+        ("about 3 %", "without a unit"),
+        ("12,5", "decimal point"),
+        ("0,125", "decimal point"),
+        ("...", "`...`"),
+        ("many", "That's text"),
+        ("nan", "That's text"),
+        ('ERROR:  relation "order1" does not exist', "Is it an error?"),
+        ([3, 4], "Which one"),
+    ],
 )
-def test_a_card_names_the_slip(exercise: str, typed: object, named: str) -> None:
+def test_a_card_names_what_is_wrong_with_a_number(typed: object, named: str) -> None:
     with pytest.raises(Mistake) as caught:
-        read(exercise, typed)
+        LOOKS.number({"answer": typed}, "answer")
     assert caught.value.name == "not-a-number"
-    assert named in str(caught.value.explanation)
-    assert str(typed) in caught.value.seen
+    assert named in caught.value.explanation
+    assert repr(typed) in caught.value.seen
+
+
+def test_a_renamed_cluster_is_named_and_the_advice_helps() -> None:
+    with local_region() as region:
+        view, name = RegionView.of(region.home), region.cluster(0, prefix="tickets")
+        region.rds.modify_db_cluster(
+            DBClusterIdentifier=name, NewDBClusterIdentifier="office", ApplyImmediately=True
+        )
+        with pytest.raises(Mistake, match=f"`{name}` is called `office` now") as caught:
+            LOOKS.cluster_of(view, name)
+        with pytest.raises(Mistake, match="no-cluster"):
+            LOOKS.cluster_of(view, "never-made")
+        region.wait_available("office")
+        exec(caught.value.explanation.split("`")[1], {"rds": region.rds})
+        assert LOOKS.cluster_of(view, name)["DBClusterIdentifier"] == name
+
+
+# The table, on every exercise.
+
+ABOUT_THE_FORM = {"not-a-number", "not-numbers", "not-text", "not-names", "not-a-dictionary"}
+"""Mistakes of the shared readers, whose cards show the value and the form that is expected."""
+NAMES_THE_SLIP = {
+    "00.1": {"a-list", "more-than-the-version"},
+    "01.6": {"not-a-list"},
+    "03.3": {"a-string"},
+    "05.6": {"lists-in-a-list"},
+    "14.5": {"other-shape"},
+}
+"""Mistakes of single exercises that are about a value's form, too."""
+AFTER_A_SECOND_RUN = {
+    "01.8": {"too-cheap"},
+    "08.6": {"other-answer"},
+}
+"""Known wrong answers whose explanation is true, too, after the right answer has run twice."""
+
+Tried = Callable[[str], list[dict[str, Any]]]
+
+
+@pytest.fixture(scope="session")
+def slipped(tmp_path_factory: pytest.TempPathFactory) -> Tried:
+    """The verdicts on all slips in a lesson."""
+
+    @cache
+    def run(number: str) -> list[dict[str, Any]]:
+        file = tmp_path_factory.mktemp("slips") / "verdicts"
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(grading, "PLUGINS", (*grading.PLUGINS, slips.__name__))
+            patch.setenv("PYTHONPATH", str(Path(slips.__file__).parent))
+            patch.setenv(slips.FILE, str(file))
+            options = grading.Options(runtime="embedded", scale=50.0, cell_seconds=90.0)
+            grading.grade(PLACES.source(number).with_suffix(".ipynb"), options)
+        return [json.loads(line) for line in file.read_text().splitlines()]
+
+    return run
+
+
+@pytest.mark.ci("slips in right answers")
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize(("lesson", "exercise"), EXERCISES)
+def test_no_card_blames_a_slip_on_something_else(slipped: Tried, lesson: str, exercise: str) -> None:
+    tried = [verdict for verdict in slipped(lesson) if verdict["exercise"] == exercise]
+    assert {verdict["slip"] for verdict in tried} >= {slips.RENAMED, slips.AGAIN}
+    assert [verdict for verdict in tried if not is_true(verdict)] == []
+
+
+def is_true(verdict: dict[str, Any]) -> bool:
+    exercise, name = verdict["exercise"], verdict["name"]
+    if verdict["passed"]:
+        return True
+    if verdict["slip"] == slips.RENAMED:
+        return bool(name == "renamed")
+    if verdict["slip"] == slips.AGAIN:
+        blamed = {CHECK_BROKE, *LESSONS[exercise[:2]][exercise].wrong}
+        return name not in blamed - AFTER_A_SECOND_RUN.get(exercise, set())
+    return (
+        name in ABOUT_THE_FORM | NAMES_THE_SLIP.get(exercise, set())
+        and verdict["variable"] in verdict["seen"]
+    )
