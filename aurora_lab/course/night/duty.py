@@ -12,7 +12,7 @@ from datetime import UTC, datetime
 from random import Random
 
 from aurora_lab.course.night import record
-from aurora_lab.course.night.incidents import INCIDENTS, Incident
+from aurora_lab.course.night.incidents import CAUSES, INCIDENTS, Incident
 from aurora_lab.course.night.page import clock
 from aurora_lab.course.night.record import Answer, Night, Outcome, heard
 from aurora_lab.course.night.shop import LATELY_SECONDS, Shop
@@ -193,9 +193,11 @@ class Duty:
             for line in self._typed():
                 if found := heard(line):
                     self._answer = found
-                    self._say(f"Noted: {found.program}, {found.cause}.")
+                    self._say(f"Noted: {found.program}, {found.cause}. That means: {CAUSES[found.cause]}.")
                 elif line.strip():
-                    self._say("Type one program and one of the words for what is wrong, as in: till lock")
+                    self._say(
+                        f"Type one program and one word, such as `till lock`. The words are {', '.join(CAUSES)}."
+                    )
             now = time.monotonic()
             if now > self._minute + self._step:
                 self._roll(now)

@@ -6,8 +6,10 @@ import re
 from collections.abc import Sequence
 
 from aurora_lab.course import notebooks
+from aurora_lab.course.night.incidents import CAUSES
 from aurora_lab.course.night.page import KNOWN, clock
 from aurora_lab.course.night.record import NUMBER, Answer, Outcome, heard
+from aurora_lab.course.night.shop import PROGRAMS
 from aurora_lab.course.notebooks import Notebook
 from aurora_lab.programs.cluster import ProgramCluster
 
@@ -16,7 +18,13 @@ ANSWER = "# PROGRAM WORD\n"
 ABOUT = """# A night on call
 
 This is how you hand in your night, seed {seed}. Put into each cell what fixed the incident, and in its first line,
-after the `#`, what you typed in the shift, such as `refunds lock`.
+after the `#`, what you typed in the shift, such as `refunds lock`: one program, and one of these words.
+
+| word | what is wrong with the program |
+|---|---|
+{words}
+
+The programs are {programs}.
 
 A grader plays the same night with a new cluster, and runs your cells: each as soon as the phone rings. So look for
 sessions by what they do, not by the number that they had (`pid`). To try it yourself, type
@@ -47,7 +55,9 @@ def hand_in(seed: int, login: str = "", outcomes: Sequence[Outcome] = ()) -> Not
     made = notebooks.new()
     made.metadata["kernelspec"] = dict(notebooks.KERNEL)
     made.metadata["aurora_lab"] = {"night": seed}
-    made.cells.append(notebooks.prose(ABOUT.format(seed=seed), "about"))
+    words = "\n".join(f"| `{word}` | {meaning} |" for word, meaning in CAUSES.items())
+    about = ABOUT.format(seed=seed, words=words, programs=", ".join(f"`{name}`" for name in PROGRAMS))
+    made.cells.append(notebooks.prose(about, "about"))
     made.cells.append(_code(TOOLS.format(login=login), "given", "tools", ""))
     for call in range(1, CALLS + 1):
         exercise, answer = f"{NUMBER}.{call}", ANSWER

@@ -127,7 +127,9 @@ def test_a_night_is_kept_beside_the_cluster(shop: Shop) -> None:
     said: list[str] = []
 
     def cure_and_tell() -> list[str]:
-        if not any("The phone rings" in line for line in said) or "Noted: recipes, lock." in said:
+        if not any("The phone rings" in line for line in said) or any(
+            "Noted: recipes, lock." in line for line in said
+        ):
             return []
         CURES["forgotten transaction"](shop, "recipes")
         return ["what?", "recipes lock"]

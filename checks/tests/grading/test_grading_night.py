@@ -11,8 +11,10 @@ from aurora_lab.course.grading.grade import Options
 from aurora_lab.course.grading.many import grade_class
 from aurora_lab.course.grading.restore import lesson_of, night_of
 from aurora_lab.course.night.duty import plan
+from aurora_lab.course.night.incidents import CAUSES
 from aurora_lab.course.night.notebook import CALLS, hand_in, named
 from aurora_lab.course.night.record import NUMBER, Answer, Outcome
+from aurora_lab.course.night.shop import PROGRAMS
 
 QUICK = {
     "old password": "sql(\"alter role {program} valid until 'infinity'\")",
@@ -74,6 +76,12 @@ def test_the_notebook_has_what_was_typed_in_the_shift() -> None:
     assert cells[f"answer-{NUMBER}-1"] == "# loyalty password\n"
     assert "at 1:01" in cells["call-1"]
     assert named(cells[f"answer-{NUMBER}-2"]) is None
+
+
+def test_the_notebook_lists_the_words_that_count() -> None:
+    about = hand_in(7).cells[0].source
+    assert all(f"| `{word}` | {meaning} |" in about for word, meaning in CAUSES.items())
+    assert all(f"`{program}`" in about for program in PROGRAMS)
 
 
 @pytest.mark.parametrize(
