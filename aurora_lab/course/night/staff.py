@@ -109,9 +109,14 @@ class ReadsElsewhere:
         self._connect = connect
         self._prepare = prepare
         self._session: Session = None
+        self._selling: Session = None
 
-    def __call__(self, _session: Session) -> None:
+    def __call__(self, selling: Session) -> None:
         """Prepare one. Raises psycopg.Error, and connects again the next time."""
+        if selling is not self._selling:
+            # Whatever cut one connection may have cut both. Noticed only after a cure, it would count as its harm.
+            self.close()
+            self._selling = selling
         try:
             self._session = self._session or self._connect()
             self._prepare(self._session)
