@@ -9,14 +9,17 @@ import os
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, date, datetime
 from pathlib import Path
+from random import Random
 from urllib.parse import quote
 
 from aurora_lab.course import notebooks
 from aurora_lab.course.cards import Card, Mood
 from aurora_lab.course.exercises import Prediction, load_lesson
+from aurora_lab.course.night.incidents import LESSONS
+from aurora_lab.course.night.record import Night, lately
 from aurora_lab.course.notebooks import mark, read
 from aurora_lab.course.places import HOME_PAGE, CourseError, Entry, Places, find_places, read_catalog
 from aurora_lab.course.progress import (
@@ -33,6 +36,9 @@ OPTION = re.compile(r"^- \*\*([a-z])\*\* (.*?)(?=^- \*\*|\Z)", re.MULTILINE | re
 HEADING = re.compile(r"^#+ .*\n", re.MULTILINE)
 NOT_SAID = re.compile(r"!\[[^]]*\]\(attachment:[^)]*\)|\s?\[\d+\.\d+\]|\*\*Predict\.\*\* ")
 """What a question is better off without: pictures, citations."""
+LETTER = re.compile(r"\*\*[a-z]\*\*|(?<![\w'`/.-])(?:[b-e](?![\w'`/-]|\.\w)|a(?=[.,:;)]|$))")
+"""An option's letter in a sentence: `It's b`, `not a, but c`."""
+SUMS_UP = re.compile(r"(?:both|neither|(?:all|none) of (?:these|the above))\b", re.IGNORECASE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,6 +55,19 @@ class Question:
         """The question as Markdown."""
         options = "\n".join(f"- **{letter}** {option}" for letter, option in self.options.items())
         return f"**{title}** ({self.exercise})\n\n{self.text}\n\n{options}\n"
+
+    def shuffled(self, chance: Random) -> Question:
+        """The question with its options in another order, so that nobody gets by with remembering a letter.
+
+        `neither` stays last. Where a sentence names a letter, the order stays: it would name the wrong option.
+        """
+        if any(map(LETTER.search, [self.why, *self.options.values()])):
+            return self
+        letters = list(self.options)
+        free = len(letters) - bool(SUMS_UP.match(self.options[letters[-1]]))
+        was = dict(zip(letters, chance.sample(letters[:free], free) + letters[free:], strict=True))
+        right = next(new for new, old in was.items() if old == self.right)
+        return replace(self, options={new: self.options[old] for new, old in was.items()}, right=right)
 
 
 def question(places: Places, exercise: str) -> Question:
@@ -151,10 +170,11 @@ def invitation(count: int) -> str:
     return f"{what} due, {minutes} minute{'s' if minutes > 1 else ''}"
 
 
-# The page that JupyterLab opens for those who come back: what's next, which questions are due, what's done.
+# The page that JupyterLab opens for those who come back: what's next, which questions are due, how the last night on
+# call went, what's done.
 #
-# It's a file in the learner's folder, written anew at each start, after each solved exercise and each answered
-# question.
+# It's a file in the learner's folder, written anew at each start, after each solved exercise, each answered question
+# and each night.
 
 QUESTIONS = "Questions.ipynb"
 WORKSPACE = "AURORA_LAB_WORKSPACE"
@@ -166,7 +186,7 @@ def write(home: Home, places: Places, folder: Path) -> str:
     """Write the page to the learner's folder. Returns how many questions are due, in words. Raises OSError."""
     lessons, done = read_catalog(places.lessons), Progress(home).done()
     due = invitation(len(Reviews(home, lessons).due()))
-    (folder / HOME_PAGE).write_text(page(lessons, done, due), encoding="utf-8")
+    (folder / HOME_PAGE).write_text(page(lessons, done, due, lately(home)), encoding="utf-8")
     if not (folder / QUESTIONS).exists():
         (folder / QUESTIONS).write_text(notebooks.dumps(_questions()), encoding="utf-8")
     return due
@@ -194,8 +214,8 @@ def renew(home: Home, folder: Path | None = None) -> None:
             write(home, find_places(), folder)
 
 
-def page(lessons: Sequence[Entry], done: Mapping[str, str], due: str) -> str:
-    """The page as Markdown. `due`: the questions, as `invitation` says it."""
+def page(lessons: Sequence[Entry], done: Mapping[str, str], due: str, night: Night | None = None) -> str:
+    """The page as Markdown. `due`: the questions, as `invitation` says it; `night`: the last one on call."""
     lines = ["# Your lessons", ""]
     if exercise := following(lessons, done):
         lesson = next(each for each in lessons if exercise in each.exercises)
@@ -204,6 +224,10 @@ def page(lessons: Sequence[Entry], done: Mapping[str, str], due: str) -> str:
         lines += ["You've solved everything.", ""]
     if due:
         lines += [f"**{due[0].upper()}{due[1:]}:** [answer here]({QUESTIONS})", ""]
+    if night and (night.outcomes or night.again):
+        lines += [_last_night(night), ""]
+    elif not any(lesson.due(done) for lesson in lessons if lesson.number in LESSONS):
+        lines += ["**You're ready for a night on call:** type `aurora-lab shift` in a terminal.", ""]
     lines += ["| lesson | minutes | solved |", "|---|---|---|"]
     for lesson in lessons:
         solved = len(lesson.exercises) - len(lesson.left(done))
@@ -212,6 +236,19 @@ def page(lessons: Sequence[Entry], done: Mapping[str, str], due: str) -> str:
         state = "" if lesson.due(done) else "✓ "
         lines.append(f"| {state}{link} | {lesson.minutes} | {marks} {solved} |")
     return "\n".join([*lines, "", "How lessons and commands work: [README](README.md)", ""])
+
+
+def _last_night(night: Night) -> str:
+    well = sum(not each.is_missed for each in night.outcomes)
+    more = (
+        "`aurora-lab shift --missed` plays what you missed again"
+        if night.missed()
+        else "`aurora-lab shift` plays another one"
+    )
+    return (
+        f"**Your last night on call:** {well} of {night.planned} went well. In a terminal, {more}, and "
+        "`aurora-lab shift --last` prints its page."
+    )
 
 
 def _link(lesson: Entry, exercise: str) -> str:
@@ -250,7 +287,7 @@ Hear = Callable[[str], str]
 """Asks for a line of input. The line may be empty."""
 
 
-def ask(places: Places, home: Home, say: Say, hear: Hear) -> None:
+def ask(places: Places, home: Home, say: Say, hear: Hear, chance: Random | None = None) -> None:
     """Ask the questions that are due, a few at most. Raises CourseError, OSError."""
     reviews = Reviews(home, read_catalog(places.lessons))
     count = min(len(reviews.due()), AT_ONCE)
@@ -261,7 +298,7 @@ def ask(places: Places, home: Home, say: Say, hear: Hear) -> None:
         # Looked up each time: another notebook may be asking, too.
         if not (due := reviews.due()):
             return
-        asked = question(places, due[0])
+        asked = question(places, due[0]).shuffled(chance or Random())
         say(asked.posed(f"Question {number} of {count}"))
         letter = ""
         while letter not in asked.options:

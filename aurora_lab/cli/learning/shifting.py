@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import random
+import re
 import select
 import shutil
 import sys
@@ -15,18 +16,22 @@ from pathlib import Path
 import click
 
 from aurora_lab.cli import context
+from aurora_lab.cli.failure import CommandError
+from aurora_lab.cli.learning.workspace import default_workspace
 from aurora_lab.cli.options import home_option
-from aurora_lab.cli.typed import say
-from aurora_lab.course import notebooks
-from aurora_lab.course.night.duty import Duty, plan
+from aurora_lab.cli.typed import as_typed, say
+from aurora_lab.course import notebooks, review
+from aurora_lab.course.night.cures import exports
+from aurora_lab.course.night.duty import Duty, Planned, plan, plan_again
 from aurora_lab.course.night.incidents import CAUSES
-from aurora_lab.course.night.notebook import hand_in, login_of
+from aurora_lab.course.night.notebook import CALLS, hand_in, login_of
 from aurora_lab.course.night.page import page
-from aurora_lab.course.night.record import Night, Outcome, last_night
+from aurora_lab.course.night.record import NONE, Night, Outcome, last_night, lately
 from aurora_lab.course.night.shop import CLUSTER, DATABASE, PROGRAMS, Shop, new_cluster
 from aurora_lab.course.own_words import MARK, key_of_course, own_night
 from aurora_lab.course.places import find_places
 from aurora_lab.programs.cluster import ProgramCluster
+from aurora_lab.region.home import Home
 
 LEAST_MINUTES, MINUTES = 3, 45
 
@@ -51,50 +56,77 @@ LEAST_MINUTES, MINUTES = 3, 45
     help="Where to write the page that is left of the night (default: shift-DATE-TIME.md in this folder).",
 )
 @click.option("--last", is_flag=True, help="Print the page of the last shift again, and stop.")
+@click.option(
+    "--missed",
+    is_flag=True,
+    help="Only the kinds of incident that you missed in the last shift. It isn't graded.",
+)
 @home_option
-def shift_command(*, seed: int | None, minutes: float, file: Path | None, last: bool) -> None:
+def shift_command(*, seed: int | None, minutes: float, file: Path | None, last: bool, missed: bool) -> None:
     """Spend a night on call: five incidents, one after the other, and no hints.
 
     A pizzeria sells through the cluster pizzeria all night. When the phone rings, find out which program is behind it
     and what is wrong, and fix it without harming anybody else. Work in another terminal or in a notebook, with
     whatever you like. What the pizzeria doesn't sell in the meantime is the price.
 
-    At the end there is a page that says when, what, how long, and what it cost. The notebook beside it is for those
-    whose night is graded.
+    At the end there is a page that says when, what, how long, what it cost, and what would have fixed what you missed.
+    The notebook beside it is for those whose night is graded.
     """
     home = context.home()
-    if last:
-        _show(page(last_night(home)))
-        return
-    context.lead_here(home, context.start(home, "auto", None))
     key = key_of_course(find_places().lessons)
+    if last and missed:
+        raise CommandError("--last prints a page, and --missed plays a night. Choose one of them.")
+    if last:
+        _show(_page(last_night(home), key))
+        return
     if seed is None:
-        seed = own_night(key) if key else random.SystemRandom().randrange(1 << 16)
+        seed = own_night(key) if key and not missed else random.SystemRandom().randrange(1 << 16)
+    planned = _missed(home, seed) if missed else plan(seed)
+    context.lead_here(home, context.start(home, "auto", None))
     file = file or Path(f"shift-{datetime.now(UTC):%Y-%m-%d-%H%M}.md")
     with context.console(error=True).status("opening the pizzeria"):
         cluster = new_cluster(home)
         os.environ.update(PGPASSWORD=cluster.login.password, PGDATABASE=DATABASE)
         shop = Shop(cluster, seed)
         shop.open()
-    handed_in = ToHandIn(file.with_suffix(".ipynb"), seed, login_of(cluster), key)
+    # A grader knows a night by its seed alone.
+    handed_in = None if missed else ToHandIn(file.with_suffix(".ipynb"), seed, login_of(cluster), key)
     _introduce(cluster)
-    _wrapped(f"If your night will be graded, put what helps into {handed_in.path}, now or afterwards.\n")
+    if handed_in:
+        _wrapped(f"If your night will be graded, put what helps into {handed_in.path}, now or afterwards.\n")
+    duty = Duty(shop, seed, minutes * len(planned) / CALLS, _wrapped, Typed(sys.stdin.fileno()))
     try:
-        Duty(shop, seed, minutes, _wrapped, Typed(sys.stdin.fileno())).run(plan(seed))
+        duty.run(planned, again=missed)
     except KeyboardInterrupt:
         click.echo("\nThe night was cut short.")
     finally:  # whatever has happened, there's a page; it comes first, since whoever ends this may not wait
         try:
             night = last_night(home)
-            text = page(night)
+            text = _page(night, key)
             file.write_text(text, encoding="utf-8")
-            handed_in.fill_in(night)
+            if handed_in:
+                handed_in.fill_in(night)
+            review.renew(home, default_workspace())
         finally:
             shop.close()
         click.echo()
         _show(text)
         stays = "" if shop.closed() else f" The cluster {CLUSTER} stays until the next shift."
         click.echo(f"This page is in {file}.{stays}")
+
+
+def _missed(home: Home, seed: int) -> list[Planned]:
+    """Raises CommandError if there is nothing to play again."""
+    night = lately(home)
+    if night is None or not night.missed():
+        why = "You missed nothing in your last shift." if night and night.outcomes else NONE
+        raise CommandError(f"{why} `aurora-lab shift` plays a new night.")
+    return plan_again(night, seed)
+
+
+def _page(night: Night, key: str) -> str:
+    """`key` is that of the learner's own course; it may be empty."""
+    return as_typed(page(night, is_graded=bool(key) and night.seed == own_night(key)))
 
 
 def _wrapped(text: str) -> None:
@@ -112,15 +144,17 @@ def _show(text: str) -> None:
         return
     from rich.markdown import Markdown  # noqa: PLC0415 - only here
 
-    context.console().print(Markdown(text))
+    for number, part in enumerate(re.split(r"((?:^    .*\n)+)", text, flags=re.MULTILINE)):
+        if number % 2:  # commands: Rich would break them into lines, and nobody could copy them
+            click.echo(part)
+        else:
+            context.console().print(Markdown(part))
 
 
 def _introduce(cluster: ProgramCluster) -> None:
-    login = cluster.login
     say("The pizzeria is open. In another terminal, these lines lead psql and the AWS CLI to it:\n")
     say('    eval "$(aurora-lab env)"')
-    click.echo(f"    export PGHOST={cluster.endpoint}")
-    click.echo(f"    export PGUSER={login.user} PGPASSWORD={login.password} PGDATABASE={login.database}\n")
+    click.echo("".join(f"    {line}\n" for line in exports(cluster)))
     _wrapped(
         "When the phone rings, fix it there, and type here which program is behind it, and what is wrong:\n"
     )

@@ -12,7 +12,7 @@ from datetime import UTC, datetime
 from random import Random
 
 from aurora_lab.course.night import record
-from aurora_lab.course.night.incidents import CAUSES, INCIDENTS, Incident
+from aurora_lab.course.night.incidents import CAUSES, INCIDENTS, KNOWN, LESSONS, Incident
 from aurora_lab.course.night.page import clock
 from aurora_lab.course.night.record import Answer, Night, Outcome, heard
 from aurora_lab.course.night.shop import LATELY_SECONDS, Shop
@@ -60,10 +60,15 @@ class Duty:
         self._income: list[list[int]] = []
         self._closed = ""
         self._planned = 0
+        self._again: list[str] = []
 
-    def run(self, planned: list[Planned]) -> Night:
-        """Let the incidents happen, one after the other. Whatever ends the night, its record is kept."""
+    def run(self, planned: list[Planned], *, again: bool = False) -> Night:
+        """Let the incidents happen, one after the other. Whatever ends the night, its record is kept.
+
+        `again` says that they are those that were missed before.
+        """
         self._planned = len(planned)
+        self._again = [each.incident.name for each in planned] if again else []
         share = self.minutes * 60 / len(planned)
         record.keep(self.shop.cluster.home, self._night())
         try:
@@ -238,6 +243,7 @@ class Duty:
             [*self._income],
             self._step,
             self._closed,
+            self._again,
         )
 
 
@@ -304,13 +310,28 @@ class Planned:
 def plan(seed: int) -> list[Planned]:
     """The incidents of a night, in their order."""
     chance = Random(seed)
-    lessons = sorted({each.lesson for each in INCIDENTS})
+    lessons = [*LESSONS]
     chance.shuffle(lessons)
     hard = chance.sample(lessons, HARD)
     found: list[Planned] = []
     for lesson in lessons:
         (incident,) = (each for each in INCIDENTS if (each.lesson, each.hard) == (lesson, lesson in hard))
-        known = {each.program for each in found}
-        fresh = [each for each in incident.programs if each not in known]
-        found.append(Planned(incident, chance.choice(fresh or incident.programs)))
+        found.append(_cast(incident, chance, {each.program for each in found}))
     return found
+
+
+def plan_again(night: Night, seed: int) -> list[Planned]:
+    """What a night has missed. Other programs are behind it, so that its page doesn't give them away."""
+    chance = Random(seed)
+    names = night.missed()
+    chance.shuffle(names)
+    return [
+        _cast(KNOWN[name], chance, {each.program for each in night.outcomes if each.name == name})
+        for name in names
+    ]
+
+
+def _cast(incident: Incident, chance: Random, known: set[str]) -> Planned:
+    """The incident with a program that isn't one of these, if there is another."""
+    fresh = [each for each in incident.programs if each not in known]
+    return Planned(incident, chance.choice(fresh or incident.programs))

@@ -368,3 +368,5 @@ INCIDENTS = (
         report,
     ),
 )
+KNOWN = {each.name: each for each in INCIDENTS}
+LESSONS = sorted({each.lesson for each in INCIDENTS})

@@ -6,8 +6,8 @@ import re
 from collections.abc import Sequence
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.night.incidents import CAUSES
-from aurora_lab.course.night.page import KNOWN, clock
+from aurora_lab.course.night.incidents import CAUSES, KNOWN
+from aurora_lab.course.night.page import clock
 from aurora_lab.course.night.record import NUMBER, Answer, Outcome, heard
 from aurora_lab.course.night.shop import PROGRAMS
 from aurora_lab.course.notebooks import Notebook

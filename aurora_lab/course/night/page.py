@@ -5,18 +5,18 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from aurora_lab.course.night.incidents import INCIDENTS
+from aurora_lab.course.night.cures import cure
+from aurora_lab.course.night.incidents import KNOWN
 from aurora_lab.course.night.record import Night, Outcome, marks
 
 HEAD = ("at", "what was wrong", "lesson", "you said", "fixed", "harmed", "cost")
-KNOWN = {each.name: each for each in INCIDENTS}
 PLAIN = re.compile(r"[A-Za-z0-9 ,.:-]*")
 
 
-def page(night: Night) -> str:
-    """All of it."""
+def page(night: Night, *, is_graded: bool = False) -> str:
+    """All of it. A night that is graded keeps its cures to itself."""
     outcomes = night.outcomes
-    named = sum(map(_named, outcomes))
+    named = sum(each.is_named for each in outcomes)
     fixed = sum(each.fixed for each in outcomes)
     careful = sum(each.fixed and not each.harmed for each in outcomes)
     many = night.planned
@@ -25,10 +25,11 @@ def page(night: Night) -> str:
         ended = f". **It ended early, and nobody could sell any more: {night.closed}.**"
     elif len(outcomes) < many:
         ended = f". **It was cut short after {len(outcomes)} of {many} incidents.**"
+    which = "what was missed before" if night.again else f"seed {night.seed}"
     lines = [
         "# A night on call",
         "",
-        f"{night.day}, seed {night.seed}, up to {night.minutes:g} minutes{ended}",
+        f"{night.day}, {which}, up to {night.minutes:g} minutes{ended}",
         "",
         f"- Causes named: **{named} of {many}**",
         f"- Fixed in time: **{fixed} of {many}**",
@@ -39,7 +40,21 @@ def page(night: Night) -> str:
         "",
         *_table([HEAD, *map(_row, outcomes)]),
     ]
+    if not is_graded:
+        lines += _cures([each for each in outcomes if each.is_missed])
+    if night.missed():
+        lines += ["", "`aurora-lab shift --missed` plays a night of only what you missed."]
     return "\n".join(lines) + "\n"
+
+
+def _cures(missed: Sequence[Outcome]) -> list[str]:
+    lines = ["", "## What would have fixed it"] if missed else []
+    for outcome in missed:
+        incident = KNOWN[outcome.name]
+        truth, words = incident.truth.format(outcome.program), f"{outcome.program} {incident.cause}"
+        lines += ["", f"At {clock(outcome.began)}, {truth} (`{words}`):", ""]
+        lines += [f"    {line}" for line in cure(outcome.name, outcome.program)]
+    return lines
 
 
 def clock(seconds: float) -> str:
@@ -52,15 +67,11 @@ def _row(outcome: Outcome) -> tuple[str, ...]:
         clock(outcome.began),
         incident.truth.format(outcome.program),
         incident.lesson,
-        f"{' '.join(outcome.answer) or 'nothing'} {'✓' if _named(outcome) else '✗'}",
+        f"{' '.join(outcome.answer) or 'nothing'} {'✓' if outcome.is_named else '✗'}",
         f"after {clock(outcome.lasted)}" if outcome.fixed else "no",
         "; ".join(map(_text, outcome.harmed)) or "nobody",
         f"${outcome.cost:,}",
     )
-
-
-def _named(outcome: Outcome) -> bool:
-    return outcome.answer == [outcome.program, KNOWN[outcome.name].cause]
 
 
 def _text(text: str) -> str:

@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
-from aurora_lab.course.night.incidents import CAUSES
+from aurora_lab.course.night.incidents import CAUSES, KNOWN
 from aurora_lab.course.night.shop import CLUSTER, DATABASE, PROGRAMS
 from aurora_lab.programs.cluster import Login, ProgramCluster
 from aurora_lab.region.home import Home
@@ -48,6 +48,15 @@ class Outcome:
         """In dollars: the income that was lost, and the colleague."""
         return max(0, self.expected - self.earned) + self.extra
 
+    @property
+    def is_named(self) -> bool:
+        return self.answer == [self.program, KNOWN[self.name].cause]
+
+    @property
+    def is_missed(self) -> bool:
+        """Whether it would have earned no point."""
+        return not (self.fixed and self.is_named) or bool(self.harmed)
+
 
 @dataclass(frozen=True, slots=True)
 class Night:
@@ -65,6 +74,13 @@ class Night:
     """How long a minute is, in seconds: a short night has more of them."""
     closed: str = ""
     """Why nobody could sell any more: `the cluster pizzeria was deleted`. Empty if that never happened."""
+    again: list[str] = field(default_factory=list)
+    """The names of its incidents, if it has only those that were missed before."""
+
+    def missed(self) -> list[str]:
+        """The names of the incidents to try again. One that was missed before stays so until it goes well."""
+        met = {each.name: each.is_missed for each in self.outcomes}
+        return [name for name in self.again or met if met.get(name, True)]
 
 
 def keep(home: Home, night: Night) -> None:
@@ -96,6 +112,8 @@ def night_in(text: str) -> Night:
     income = [[int(came), int(expected)] for came, expected in stored.get("income", ())]
     numbers = {name: int(stored[name]) for name in ("planned", "earned", "expected")}
     outcomes = [Outcome(**each) for each in stored["outcomes"]]
+    if unknown := {*(each.name for each in outcomes), *stored.get("again", ())} - KNOWN.keys():
+        raise ValueError(f"there are no such incidents: {unknown}")
     return Night(**{**stored, **numbers, "income": income, "outcomes": outcomes})
 
 

@@ -8,9 +8,15 @@ import sys
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 
+from aurora_lab.cli.main import main
 from aurora_lab.course.grading.restore import night_of
+from aurora_lab.course.night.incidents import KNOWN
+from aurora_lab.course.night.record import Night, Outcome, keep
 from aurora_lab.course.notebooks import read
+from aurora_lab.course.places import HOME_PAGE
+from aurora_lab.region.home import Home
 from local_region import eventually, local_region
 
 SECONDS = 60.0
@@ -53,3 +59,56 @@ def test_a_night_that_is_cut_short_leaves_what_there_is(
     assert text in said.read_text(encoding="utf-8")
     assert again.stdout == text, again.stderr
     assert night_of(read(page.with_suffix(".ipynb"))) == 7
+
+
+WELL = Outcome("no index", "vouchers", 61.0, 75.0, True, ["vouchers", "index"])
+
+
+@pytest.mark.ci("long scenes", unless="aurora_lab/course/night/")
+def test_a_night_of_what_was_missed_has_nothing_else_and_the_home_page_knows(tmp_path: Path) -> None:
+    lost = Outcome("old password", "loyalty", 200.0, 9.0, False)
+    (tmp_path / HOME_PAGE).write_text("")
+    with local_region() as region:
+        keep(region.home, Night(7, 45, "2027-01-02", 5, [WELL, lost]))
+        done = subprocess.run(
+            [
+                sys.executable,
+                "-m",
+                "aurora_lab.cli",
+                "shift",
+                "--missed",
+                "--minutes",
+                "3",
+                "--page",
+                "night.md",
+            ],
+            env={**region.environment(), "AURORA_LAB_WORKSPACE": str(tmp_path)},
+            cwd=tmp_path,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            check=False,
+        )
+    assert done.returncode == 0, done.stderr
+    text = (tmp_path / "night.md").read_text(encoding="utf-8")
+    assert "Fixed in time: **0 of 1**" in text
+    assert "valid until 'infinity'" in text
+    assert "loyalty" not in text
+    assert KNOWN[lost.name].call in " ".join(done.stdout.split())
+    assert not (tmp_path / "night.ipynb").exists()
+    assert "0 of 1 went well" in (tmp_path / HOME_PAGE).read_text(encoding="utf-8")
+
+
+def test_who_has_missed_nothing_is_told_so_and_no_region_starts(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def refused(*options: str) -> str:
+        done = CliRunner().invoke(main, ["shift", "--missed", *options])
+        assert done.exit_code == 1
+        return done.output
+
+    monkeypatch.setenv("AURORA_LAB_HOME", str(tmp_path))
+    assert "There's no shift to remember" in refused()
+    keep(Home(tmp_path), Night(7, 45, "2027-01-02", 1, [WELL]))
+    assert "You missed nothing" in refused()
+    assert "Choose one" in refused("--last")

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from random import Random
 
 import pytest
 from click.testing import CliRunner
@@ -15,9 +18,10 @@ from aurora_lab.cli.learning.workspace import Workspace, find_lesson
 from aurora_lab.course import notebooks, review
 from aurora_lab.course.cards import Card
 from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.night.record import Night, Outcome, keep
 from aurora_lab.course.places import HOME_PAGE, find_places, read_catalog
 from aurora_lab.course.progress import Progress
-from aurora_lab.course.review import AT_ONCE, Reviews, ask, ask_here, invitation, question
+from aurora_lab.course.review import AT_ONCE, Question, Reviews, ask, ask_here, invitation, question
 from aurora_lab.region.home import Home
 
 PLACES = find_places()
@@ -37,6 +41,12 @@ def solved(home: Home, *exercises: str, at: datetime = BEGIN) -> Reviews:
     lines = "".join(f"{exercise} passed {at:%Y-%m-%dT%H:%M:%S}.000Z\n" for exercise in exercises)
     Progress(home).path.write_text(lines)
     return Reviews(home, LESSONS)
+
+
+def letter_of(asked: Question, posed: str) -> str:
+    """The letter in front of the right option, as it is shown."""
+    (letter,) = re.findall(rf"^- \*\*(.)\*\* {re.escape(asked.options[asked.right])}$", posed, re.MULTILINE)
+    return str(letter)
 
 
 def test_they_come_back_after_days_then_weeks_then_months(home: Home) -> None:
@@ -84,13 +94,48 @@ def test_who_was_away_for_weeks_is_asked_a_few_the_oldest_first(home: Home) -> N
     posed = [text for text in shown if isinstance(text, str)]
     assert len(posed) == AT_ONCE
     assert f"({PREDICTED[3]})" in posed[0]
-    right = [question(PLACES, exercise).right == "a" for exercise in PREDICTED[3 : 3 + AT_ONCE]]
+    asked = [question(PLACES, exercise) for exercise in PREDICTED[3 : 3 + AT_ONCE]]
+    right = [letter_of(each, text) == "a" for each, text in zip(asked, posed, strict=True)]
     *cards, left = [str(card) for card in shown if isinstance(card, Card)]
     assert [card.startswith("✓ Right") for card in cards] == right
     assert all(
         ("opens the experiment" in card) is not known for card, known in zip(cards, right, strict=True)
     )
     assert f"Still due: {17 - AT_ONCE}" in left
+
+
+def test_the_right_option_moves_and_is_judged_and_named_where_it_is(home: Home) -> None:
+    asked, letters = question(PLACES, "08.1"), set()
+    for seed in range(12):
+        solved(home, "08.1")
+        shown: list[Card | str] = []
+        ask(PLACES, home, shown.append, lambda _prompt: "a", Random(seed))
+        posed, card = map(str, shown)
+        letter = letter_of(asked, posed)
+        letters.add(letter)
+        assert ("Right, it's a." if letter == "a" else f"It's {letter}: ") in card
+        assert Progress(home).history()["08.1"][-1][0] == ("known" if letter == "a" else "slipped")
+    assert letters == set(asked.options)
+
+
+TEA = Question("20.1", "Which?", {"a": "tea", "b": "cake", "c": "soup"}, "b", "It's a cake, e.g. `b`'s.")
+
+
+def orders(asked: Question) -> set[tuple[str, ...]]:
+    return {tuple(asked.shuffled(Random(seed)).options.values()) for seed in range(50)}
+
+
+def test_an_option_that_sums_up_stays_last() -> None:
+    assert len(orders(TEA)) == 6
+    found = orders(replace(TEA, options={**TEA.options, "c": "neither"}))
+    assert found == {("tea", "cake", "neither"), ("cake", "tea", "neither")}
+
+
+@pytest.mark.parametrize(
+    "why", ["Why it's b.", "Most say **a**", "Not a, since tea is a drink.", "As (c) says"]
+)
+def test_options_stay_where_an_explanation_names_their_letters(why: str) -> None:
+    assert orders(replace(TEA, why=why)) == {("tea", "cake", "soup")}
 
 
 def test_an_empty_line_stops_and_notes_nothing(home: Home) -> None:
@@ -114,6 +159,7 @@ def test_in_a_terminal_an_answer_may_be_written_in_many_ways_and_ctrl_d_ends(
 ) -> None:
     solved(home, "08.1", "08.2")
     monkeypatch.setenv("AURORA_LAB_HOME", str(home.folder))
+    monkeypatch.setattr(Question, "shuffled", lambda asked, _chance: asked)
     # Nothing follows, as after Ctrl-D.
     found = CliRunner().invoke(review_command, input=f" {question(PLACES, '08.1').right.upper()}.\n")
     assert found.exit_code == 0
@@ -205,3 +251,22 @@ def test_answers_of_last_time_are_hidden_but_a_learners_notebook_stays(home: Hom
 def test_when_all_is_solved_it_says_so() -> None:
     done = {exercise: "" for lesson in LESSONS for exercise in lesson.exercises}
     assert "You've solved everything." in review.page(LESSONS, done, "")
+
+
+def test_the_page_invites_to_a_night_and_says_how_the_last_one_went(home: Home, tmp_path: Path) -> None:
+    def written() -> str:
+        review.write(home, PLACES, tmp_path)
+        return (tmp_path / HOME_PAGE).read_text()
+
+    needed = [
+        name for each in LESSONS if each.number in ("08", "14", "15", "16", "17") for name in each.due([])
+    ]
+    solved(home, *needed[1:])
+    assert "aurora-lab shift" not in written()
+    solved(home, *needed)
+    assert "You're ready for a night on call" in written()
+    well = Outcome("no index", "vouchers", 61.0, 75.0, True, ["vouchers", "index"])
+    keep(home, Night(7, 45, "2027-01-02", 2, [well, replace(well, name="read only")]))
+    assert "1 of 2 went well. In a terminal, `aurora-lab shift --missed`" in written()
+    keep(home, Night(7, 45, "2027-01-02", 1, [well]))
+    assert "1 of 1 went well. In a terminal, `aurora-lab shift` plays another one" in written()

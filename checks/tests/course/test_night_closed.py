@@ -9,7 +9,8 @@ from night_shop import open_shop
 
 from aurora_lab.course.night import duty
 from aurora_lab.course.night.duty import Duty, Planned
-from aurora_lab.course.night.page import KNOWN, page
+from aurora_lab.course.night.incidents import KNOWN
+from aurora_lab.course.night.page import page
 from aurora_lab.course.night.record import last_night
 from aurora_lab.course.night.shop import CLUSTER, Shop
 

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import json
 import os
+import subprocess
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from typing import Any
 
 import pytest
@@ -13,18 +14,17 @@ from night_shop import LATELY, open_shop
 
 from aurora_lab.cli.learning.shifting import Typed
 from aurora_lab.course.night import duty
+from aurora_lab.course.night.cures import exports
 from aurora_lab.course.night.duty import Duty, Planned
-from aurora_lab.course.night.incidents import INCIDENTS
+from aurora_lab.course.night.incidents import KNOWN
 from aurora_lab.course.night.page import page
-from aurora_lab.course.night.record import last_night
+from aurora_lab.course.night.record import Night, Outcome, last_night
 from aurora_lab.course.night.shop import CLUSTER, Shop, new_cluster
-from aurora_lab.course.stages.lesson_16 import LOOKUPS
 from aurora_lab.region.outside.client import RegionError
 from local_region import eventually
 
 SECONDS = 40.0
 END = "select pg_terminate_backend(pid) from pg_stat_activity where application_name = %s and "
-KINDS = {each.name: each for each in INCIDENTS}
 
 
 @pytest.fixture(scope="module")
@@ -34,57 +34,37 @@ def shop() -> Iterator[Shop]:
         yield found
 
 
-def learner(shop: Shop, sql: str, *values: Any, on: str = "", **options: Any) -> None:
+def learner(shop: Shop, sql: str, *values: Any) -> None:
     """Do what somebody on call can do: as the master user."""
-    with shop.cluster.connect(shop.host(on) if on else "", **options) as session:
+    with shop.cluster.connect() as session:
         session.execute(sql.encode(), values or None)
 
 
-def move_endpoint(shop: Shop, program: str) -> None:
-    shop.cluster.rds.modify_db_cluster_endpoint(
-        DBClusterEndpointIdentifier=f"{program}-orders", StaticMembers=[shop.writer()]
-    )
+def in_shell(shop: Shop, line: str) -> str:
+    """What a line prints in a lab shell that was led to the pizzeria, as the shift says."""
+    script = "\n".join([*exports(shop.cluster), line])
+    done = subprocess.run(["bash", "-ec", script], capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
 
 
-def keep_out(shop: Shop, program: str) -> None:
-    learner(shop, f"alter role {program} nologin")
-    # It comes back until the reader knows about that.
-    on_reader = "select rolcanlogin from pg_roles where rolname = %s"
-
-    def out() -> bool:
-        learner(shop, END + "true", program, on=shop.reader())
-        return shop.ask(on_reader, program, on=shop.reader()) == [[False]]
-
-    eventually(out, "the reader knows that it may not sign in", SECONDS)
+def lines_on_the_page(name: str, program: str) -> list[str]:
+    missed = Night(7, 45, "2027-01-02", 1, [Outcome(name, program, 1.0, 1.0, False)])
+    return [line for line in page(missed).splitlines() if line.startswith("    ")]
 
 
-CURES: dict[str, Callable[[Shop, str], object]] = {
-    "old connection": lambda shop, program: learner(shop, END + "true", program, on=shop.reader()),
-    "old endpoint": move_endpoint,
-    "old password": lambda shop, program: learner(shop, f"alter role {program} valid until 'infinity'"),
-    "no connections": lambda shop, program: learner(shop, END + "state = 'idle'", program, dbname="postgres"),
-    "migration": lambda shop, program: learner(shop, END + "wait_event = 'relation'", program),
-    "read only": lambda shop, program: learner(shop, f"alter role {program} reset all"),
-    "forgotten transaction": lambda shop, program: learner(shop, END + "backend_xid is not null", program),
-    "no index": lambda shop, program: learner(
-        shop, f"create index concurrently on orders ({LOOKUPS[program]})"
-    ),
-    "dead rows": lambda shop, program: learner(
-        shop, END + "backend_xmin is not null", program, on=shop.reader()
-    ),
-    "report": keep_out,
-}
-
-
-@pytest.mark.parametrize("name", KINDS)
-def test_an_incident_stops_somebody_until_it_is_cured(shop: Shop, name: str) -> None:
-    incident = KINDS[name]
+@pytest.mark.parametrize("name", KNOWN)
+def test_an_incident_stops_somebody_until_the_pages_two_lines_cure_it(shop: Shop, name: str) -> None:
+    incident = KNOWN[name]
     program = incident.programs[-1]
+    first, second = lines_on_the_page(name, program)
     eventually(shop.sells, "everybody sells", SECONDS)
     with incident.begins(shop, program):
         eventually(lambda: not shop.sells(), "somebody doesn't sell", SECONDS)
         before = duty.look(shop)  # by now, everybody has noticed how the last incident ended
-        CURES[name](shop, program)
+        # The first line looks for the program, unless it names it.
+        eventually(lambda: program in first + in_shell(shop, first), f"{program} is shown", SECONDS)
+        in_shell(shop, second)
         eventually(shop.sells, "everybody sells again", SECONDS)
         assert duty.since(before, shop, program, shop.instances()) == []
 
@@ -95,13 +75,13 @@ def test_a_report_is_in_the_tablets_way_after_a_failover_too(shop: Shop) -> None
         return {each.program for each in shop.sellers if not each.served[-1:] > [since]}
 
     shop.fail_over("")
-    with KINDS["report"].begins(shop, "recipes"):
+    with KNOWN["report"].begins(shop, "recipes"):
         eventually(lambda: stopped() == {"tablets"}, "only the tablets wait", SECONDS)
 
 
 def test_an_incident_that_nobody_cures_ends_without_a_trace(shop: Shop) -> None:
     for name in ("no index", "read only", "no connections"):
-        with KINDS[name].begins(shop, KINDS[name].programs[0]):
+        with KNOWN[name].begins(shop, KNOWN[name].programs[0]):
             eventually(lambda: not shop.sells(), "somebody doesn't sell", SECONDS)
         eventually(shop.sells, "everybody sells again", SECONDS)
 
@@ -131,11 +111,11 @@ def test_a_night_is_kept_beside_the_cluster(shop: Shop) -> None:
             "Noted: recipes, lock." in line for line in said
         ):
             return []
-        CURES["forgotten transaction"](shop, "recipes")
+        learner(shop, END + "backend_xid is not null", "recipes")
         return ["what?", "recipes lock"]
 
     eventually(shop.sells, "everybody sells", SECONDS)
-    planned = [Planned(KINDS["forgotten transaction"], "recipes"), Planned(KINDS["old password"], "delivery")]
+    planned = [Planned(KNOWN["forgotten transaction"], "recipes"), Planned(KNOWN["old password"], "delivery")]
     night = Duty(shop, 3, 0.6, said.append, cure_and_tell).run(planned)
     cured, left = night.outcomes
     assert (cured.fixed, cured.answer, cured.harmed, cured.extra) == (True, ["recipes", "lock"], [], 0)

@@ -6,14 +6,16 @@ from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
-from aurora_lab.course.night.duty import HARD, Duty, plan
+from aurora_lab.course.night.duty import HARD, Duty, plan, plan_again
 from aurora_lab.course.night.incidents import CAUSES, INCIDENTS
 from aurora_lab.course.night.page import page
-from aurora_lab.course.night.record import Answer, Night, Outcome, heard
+from aurora_lab.course.night.record import Answer, Night, Outcome, heard, keep, lately
 from aurora_lab.course.night.shop import PROGRAMS
+from aurora_lab.course.night.staff import ReadsElsewhere
 from aurora_lab.region.home import Home
 
 SEEDS = range(10)
@@ -123,3 +125,51 @@ def test_what_a_learner_has_named_stays_text_on_the_page() -> None:
     assert r"`<b>'x'\| [2J](http://a.example)`" in text
     rows = [line for line in text.splitlines() if line.startswith("|")]
     assert len({line.replace(r"\|", "").count("|") for line in rows}) == 1
+
+
+@pytest.mark.parametrize("how", [{"fixed": False}, {"answer": []}, {"harmed": ["cut off: till"]}], ids=str)
+def test_what_was_missed_in_any_way_gets_its_cure(how: dict[str, Any]) -> None:
+    text = night(replace(DONE, **how))
+    assert "without an index (`vouchers index`):" in text
+    assert '\n    psql -c "create index concurrently on orders (voucher)"\n' in text
+    assert "`aurora-lab shift --missed`" in text
+
+
+def test_no_cure_is_given_for_what_went_well_nor_for_a_night_that_is_graded() -> None:
+    assert "psql" not in night(DONE)
+    assert "--missed" not in night(DONE)
+    assert "psql" not in page(Night(7, 45, "2027-01-02", 3, [replace(DONE, fixed=False)]), is_graded=True)
+
+
+LOST = [Outcome("report", "recipes", 1.0, 1.0, False), Outcome("read only", "loyalty", 1.0, 1.0, False)]
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_what_was_missed_comes_again_with_other_programs(seed: int) -> None:
+    planned = plan_again(Night(7, 45, "2027-01-02", 5, [DONE, *LOST]), seed)
+    assert sorted(each.incident.name for each in planned) == ["read only", "report"]
+    assert all(each.program in set(each.incident.programs) - {"recipes", "loyalty"} for each in planned)
+
+
+def test_what_a_second_night_never_got_to_is_still_missed(tmp_path: Path) -> None:
+    shop: Any = NeverReady(tmp_path)
+    planned = plan_again(Night(7, 45, "2027-01-02", 5, [replace(DONE, fixed=False), *LOST]), 1)
+    Duty(shop, 1, 0.001, print, list).run(planned, again=True)
+    kept = lately(Home(tmp_path))
+    assert kept is not None
+    assert sorted(replace(kept, outcomes=[DONE]).missed()) == ["read only", "report"]
+    assert "what was missed before" in page(kept)
+
+
+def test_a_record_with_an_unknown_incident_is_no_night(tmp_path: Path) -> None:
+    keep(Home(tmp_path), Night(7, 45, "2027-01-02", 5, [replace(DONE, name="flood")]))
+    assert lately(Home(tmp_path)) is None
+
+
+def test_tablets_that_were_cut_off_do_not_keep_their_other_connection() -> None:
+    used: list[Mock] = []
+    tablets, first = ReadsElsewhere(Mock, used.append), object()
+    for selling in (first, first, object()):
+        tablets(selling)
+    assert used[0] is used[1] is not used[2]
+    used[0].close.assert_called_once()
