@@ -15,15 +15,20 @@ from aurora_lab.course.grading.grade import Options
 from aurora_lab.course.grading.many import at_a_time
 from aurora_lab.course.grading.report import Submission
 from aurora_lab.course.grading.sandbox import LEVELS
+from aurora_lab.course.own_words import lessons_with
+from aurora_lab.course.places import find_places
+from aurora_lab.course.submissions.alike import alike
 from aurora_lab.course.submissions.counting import BEST, LAST
 from aurora_lab.course.submissions.files import TooManyFilesError
 from aurora_lab.course.submissions.gradebook import Wishes, columns_for
 from aurora_lab.course.submissions.kept import Grades, GradesError
-from aurora_lab.course.submissions.people import Roster, RosterError, read_roster
-from aurora_lab.course.submissions.platforms import PLATFORMS, write_platforms_file
+from aurora_lab.course.submissions.odd_ones import OddOne, odd_ones
+from aurora_lab.course.submissions.people import Learners, Roster, RosterError, read_roster
+from aurora_lab.course.submissions.platforms import PLATFORMS, platforms_file, write_platforms_file
 from aurora_lab.course.submissions.results import write_results
-from aurora_lab.course.submissions.run import grade_all
+from aurora_lab.course.submissions.run import Graded, grade_all
 from aurora_lab.course.submissions.tables import TableError
+from aurora_lab.course.submissions.teams import Teams, read_teams
 
 INTERRUPTED = 130
 """The exit code after Ctrl-C, as shells have it."""
@@ -82,6 +87,12 @@ INTERRUPTED = 130
     type=click.Path(path_type=Path),
     help="What you have changed by hand, as CSV; without it, adjustments.csv in the folder of --report.",
 )
+@click.option(
+    "--teams",
+    "team_list",
+    type=click.Path(path_type=Path),
+    help="Who is in which team, as CSV: what one member hands in counts for each.",
+)
 @click.option("--seed", default="", help="The word with which `handout` gave each learner other names.")
 @click.option(
     "--attempt",
@@ -114,6 +125,7 @@ def grade_command(
     columns: tuple[str, ...],
     overwrite: bool,
     adjustments: Path | None,
+    team_list: Path | None,
     seed: str,
     attempt: str,
     again: bool,
@@ -127,7 +139,7 @@ def grade_command(
     if missing := [path for path in notebooks if not path.exists()]:
         raise CommandError(f"There is no notebook {missing[0]}.")
     _refuse_what_lacks_its_other_half(
-        report, roster, adjustments, needs_roster=bool(seed or columns or overwrite)
+        report, roster, adjustments, needs_roster=bool(seed or columns or overwrite or team_list)
     )
     options = Options(
         lesson=lesson, runtime=runtime, sandbox=sandbox, cell_seconds=cell_seconds, memory=memory
@@ -135,6 +147,8 @@ def grade_command(
     try:
         people = read_roster(roster) if roster else None
         grades = Grades(report, anew=again)
+        teams = Teams(report, people)
+        members = read_teams(team_list, people) if team_list and people else None
         names = dict(map(_column, columns))
         if people:
             columns_for(people, {}, (), names)  # a mistake is said before the grading, and not after it
@@ -163,16 +177,26 @@ def grade_command(
         sys.exit(INTERRUPTED)
     if not graded.submissions and not graded.left_out and not platform:
         raise CommandError(f"In {notebooks[0]} there is no notebook of a lesson, as 05_hands_on_psql.ipynb.")
-    for name, why in graded.left_out.items():
-        click.echo(f"Left out: {name}: {why}.", err=True)
+    _note(*(f"Left out: {name}: {why}." for name, why in graded.left_out.items()))
     is_whole = not graded.left_out and not any(item.trouble for item in graded.submissions)
+    newest, odd = odd_ones(Learners(graded.submissions, people))
+    if members is not None:
+        teams.choose(newest, members)
+    _note(*dict.fromkeys(each.for_teacher() for each in odd), *teams.notes(newest))
+    _compare(newest, Learners(grades.all(), people), teams, graded, report, has_seed=bool(seed))
     if report is not None:
-        newest = {item.lesson for item in graded.submissions if item.lesson}
-        wishes = Wishes(names, newest, overwrite)
-        is_whole &= _report(report, grades.all(), people, wishes, attempt=attempt, adjustments=adjustments)
+        is_whole &= _report(
+            report,
+            grades.all(),
+            people,
+            Wishes(names, newest, overwrite),
+            attempt=attempt,
+            adjustments=adjustments,
+            teams=teams,
+            odd=odd,
+        )
     if platform:
-        path = write_platforms_file(platform, graded.submissions)
-        click.echo(f"The results for {platform} are in {path}.", err=True)
+        _tell_platform(platform, graded)
         is_whole = True  # the file says what is missing, and is read only after exit code 0
     if not is_whole or any(item.points < need for item in graded.submissions):
         sys.exit(1)
@@ -184,7 +208,9 @@ def _refuse_what_lacks_its_other_half(
     if (roster or adjustments) and not report:
         raise CommandError("Name a folder with --report, too: the gradebook and the feedback go there.")
     if needs_roster and not roster:
-        raise CommandError("--seed, --column and --overwrite need the class's list, too: --roster FILE.")
+        raise CommandError(
+            "--seed, --teams, --column and --overwrite need the class's list, too: --roster FILE."
+        )
     if adjustments and not adjustments.exists():
         raise CommandError(f"There is no file {adjustments}.")
 
@@ -197,15 +223,69 @@ def _report(
     *,
     attempt: str,
     adjustments: Path | None,
+    teams: Teams,
+    odd: list[OddOne],
 ) -> bool:
     """Write the results for people and spreadsheets, and print notes for the teacher. Returns whether all is well."""
+    remarks = {each.content: each.for_learner() for each in odd}
     try:
-        said = write_results(folder, submissions, roster, which=attempt, wishes=wishes, adjusted=adjustments)
+        said = write_results(
+            folder,
+            submissions,
+            roster,
+            which=attempt,
+            wishes=wishes,
+            adjusted=adjustments,
+            teams=teams,
+            remarks=remarks,
+        )
     except TableError as error:
         raise CommandError(f"{error} The grades are kept: the same command goes on from there.") from error
-    for sentence in (*said.notes, *said.faults, f"The grades are in {folder}."):
-        click.echo(sentence, err=True)
+    _note(*said.notes, *said.faults, f"The grades are in {folder}.")
     return not said.faults
+
+
+def _note(*sentences: str) -> None:
+    for sentence in sentences:
+        click.echo(sentence, err=True)
+
+
+def _compare(
+    lessons: set[str],
+    learners: Learners,
+    teams: Teams,
+    graded: Graded,
+    folder: Path | None,
+    *,
+    has_seed: bool,
+) -> None:
+    """Say which hand-ins are alike. They get a file of their own, since learners may see the other reports."""
+    places = find_places()
+    # Where learners have names of their own, two who got the same would seem alike.
+    with_own_names = lessons_with(places.checks) if has_seed else ()
+    for lesson in sorted(lessons.intersection(places.numbers()).difference(with_own_names)):
+        items = [item for item in learners.submissions if item.lesson == lesson]
+        owned = [(teams.of(item) or learners.of(item).name, item) for item in items]
+        found = alike(lesson, owned, graded.traces) if len(owned) > 1 else []
+        text = "\n".join([*found, "That proves nothing, and changes no points: read them side by side."])
+        if found:
+            click.echo(text, err=True)
+        if folder and found:
+            (folder / f"alike-{lesson}.txt").write_text(f"{text}\n", encoding="utf-8")
+        elif folder:
+            (folder / f"alike-{lesson}.txt").unlink(missing_ok=True)
+
+
+def _tell_platform(platform: str, graded: Graded) -> None:
+    """Write a platform's file. Raises CommandError if it would have a score that nobody has earned."""
+    if graded.failed:
+        platforms_file(platform).unlink(missing_ok=True)
+        raise CommandError(
+            f"{platform} gets no results: the grader has failed on {', '.join(graded.failed)}, and that would count "
+            "as no points. Run the autograder again."
+        )
+    path = write_platforms_file(platform, graded.submissions)
+    click.echo(f"The results for {platform} are in {path}.", err=True)
 
 
 def _column(text: str) -> tuple[str, str]:

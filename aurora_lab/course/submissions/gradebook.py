@@ -15,6 +15,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from aurora_lab.course.submissions.counting import Counted
+from aurora_lab.course.submissions.odd_ones import rare
 from aurora_lab.course.submissions.people import WORDS, Roster, RosterError, plain
 
 POINTS_POSSIBLE = "points possible"
@@ -33,7 +34,7 @@ class Wishes:
     columns: Mapping[str, str] = field(default_factory=dict)
     """Names of columns, by lesson."""
     newest: Collection[str] = ()
-    """The lessons that are graded now."""
+    """The lessons that the class has handed in now."""
     overwrite: bool = False
     """Whether to replace what somebody else has filled in."""
 
@@ -53,7 +54,7 @@ def write_grades(path: Path, grades: Sequence[Counted]) -> None:
             line = [item.student, lesson, what, as_points(points), str(item.tries), reason]
             lines.append([as_text(cell) for cell in line])
     is_changed = any(item.changes for item in grades)
-    _write(path, lines if is_changed else [line[:-1] for line in lines])
+    write_table(path, lines if is_changed else [line[:-1] for line in lines])
 
 
 def write_gradebook(
@@ -71,9 +72,17 @@ def write_gradebook(
     book = _Book(roster, _read_entered(path.parent / ENTERED))
     lessons = sorted({item.attempt.lesson for item in grades if item.row is not None})
     columns = columns_for(roster, titles, lessons, wishes.columns, wishes.newest)
+    # A platform makes an assignment of each new column.
+    unasked = rare(item.attempt.lesson for item in grades) - {*wishes.newest, *book.entered}
     said = []
     for lesson in lessons:
         column = columns.taken.get(lesson)
+        if column is None and lesson in unasked:
+            said.append(
+                f"Lesson {lesson} gets no column, since hardly anybody handed it in. If it should have one, grade "
+                "its files by themselves."
+            )
+            continue
         if column is None:
             column = book.add_column(f"{lesson} {titles.get(lesson, 'lesson')}")
             said.append(f"Lesson {lesson} gets a new column, “{book.header[column]}”.")
@@ -86,7 +95,7 @@ def write_gradebook(
         left = [book.enter(column, item, overwrite=wishes.overwrite) for item in here if item.row is not None]
         if any(left):
             said.append(f"Left as they are, unless you add --overwrite: {'; '.join(filter(None, left))}.")
-    _write(path, [list(map(as_text, book.header)), *book.rows])
+    write_table(path, [list(map(as_text, book.header)), *book.rows])
     (path.parent / ENTERED).write_text(json.dumps(book.entered, indent=1) + "\n", encoding="utf-8")
     return said
 
@@ -160,7 +169,7 @@ def _read_entered(path: Path) -> dict[str, dict[str, list[str]]]:
     return found
 
 
-def _write(path: Path, lines: Iterable[Sequence[str]]) -> None:
+def write_table(path: Path, lines: Iterable[Sequence[str]]) -> None:
     # With a byte order mark Excel reads umlauts, and every platform takes it.
     with path.open("w", encoding="utf-8-sig", newline="") as file:
         csv.writer(file).writerows(lines)

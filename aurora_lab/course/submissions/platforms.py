@@ -5,6 +5,8 @@
 
 Elsewhere, where one tries it, both go into the current folder. Both take a file only from a program that ends with exit
 code 0, so what a learner did wrong stands in the file. Of several notebooks of one lesson, the best counts.
+
+Neither file can say "no score". So if the grader itself has failed, as on a machine that is too busy, there is no file.
 """
 
 from __future__ import annotations
@@ -84,12 +86,15 @@ PLATFORMS: Mapping[str, tuple[Path, Callable[[Sequence[Submission], Mapping[str,
 }
 
 
+def platforms_file(platform: str) -> Path:
+    path = PLATFORMS[platform][0]
+    return path if path.parent.is_dir() else Path(path.name)  # tried outside of the platform
+
+
 def write_platforms_file(platform: str, submissions: Sequence[Submission]) -> Path:
     """Write a platform's file; returns its path. Raises OSError."""
-    path, form = PLATFORMS[platform]
+    path, form = platforms_file(platform), PLATFORMS[platform][1]
     submissions = submissions or [Submission("notebook", trouble="There is no notebook of a lesson.")]
-    if not path.parent.is_dir():
-        path = Path(path.name)  # tried outside of the platform
     path.write_text(json.dumps(form(_counting(submissions), os.environ), indent=1) + "\n", encoding="utf-8")
     return path
 

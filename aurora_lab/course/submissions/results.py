@@ -5,7 +5,7 @@ from __future__ import annotations
 import html
 import re
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from zipfile import ZIP_DEFLATED, ZipFile
@@ -27,6 +27,7 @@ from aurora_lab.course.submissions.counting import (
 from aurora_lab.course.submissions.gradebook import Wishes, as_points, write_gradebook, write_grades
 from aurora_lab.course.submissions.kept import is_same_file
 from aurora_lab.course.submissions.people import Learner, Learners, Person, Roster
+from aurora_lab.course.submissions.teams import Teams
 
 
 @dataclass(slots=True)
@@ -46,19 +47,23 @@ def write_results(
     which: str = BEST,
     wishes: Wishes | None = None,
     adjusted: Path | None = None,
+    teams: Teams | None = None,
+    remarks: Mapping[str, str] | None = None,
 ) -> Said:
     """Write it to the folder of the reports. Raises OSError, RosterError, TableError.
 
     `adjusted` is the teacher's file; without one, `adjustments.csv` in that folder is taken, if it is there.
+    `remarks` are for the feedback on some files, by their `content`.
     """
     said = Said()
-    learners = Learners(submissions, roster)
+    teams = teams or Teams(None, roster)
+    learners = Learners((each for item in submissions for each in teams.for_each_member(item)), roster)
     adjusted = adjusted or folder / FILE
     adjustments = read_adjustments(adjusted, learners, exercises_of) if adjusted.exists() else Adjustments()
     said.faults += adjustments.faults
     grades = counted(learners, which, adjustments, exercises_of)
     write_grades(folder / "grades.csv", grades)
-    write_pages(folder / "feedback", learners, grades)
+    write_pages(folder / "feedback", learners, grades, remarks)
     changes = [
         (item.student, change.item, f"{change.points:+g}", change.reason)
         for item in grades
@@ -129,8 +134,11 @@ pre {{ white-space: pre-wrap; overflow-wrap: anywhere; font-size: 14px }}
 MARK = '<meta name="generator" content="aurora-lab grade">'
 
 
-def write_pages(folder: Path, learners: Learners, grades: Sequence[Counted]) -> int:
+def write_pages(
+    folder: Path, learners: Learners, grades: Sequence[Counted], remarks: Mapping[str, str] | None = None
+) -> int:
     """A page for each learner with something graded; how many there are. Raises OSError."""
+    remarks = remarks or {}
     handed_in: defaultdict[tuple[str, ...], list[Submission]] = defaultdict(list)
     by_platform: defaultdict[str, defaultdict[str, list[Submission]]] = defaultdict(lambda: defaultdict(list))
     for submission in learners.submissions:
@@ -151,7 +159,7 @@ def write_pages(folder: Path, learners: Learners, grades: Sequence[Counted]) -> 
             name += "_"
         taken.add(name.casefold())
         (folder / f"{name}.html").write_text(
-            _page(student, _once(handed_in[key]), counts[key]), encoding="utf-8"
+            _page(student, _once(handed_in[key]), counts[key], remarks), encoding="utf-8"
         )
     for path in folder.glob("*.html"):
         # An earlier run knew somebody by another name: these points are old.
@@ -166,7 +174,7 @@ def write_pages(folder: Path, learners: Learners, grades: Sequence[Counted]) -> 
                 learner = learners.of(items[0])
                 lessons = {item.lesson for item in items}
                 theirs = [item for item in counts[learner.key] if item.attempt.lesson in lessons]
-                archive.writestr(place, _page(learner.name, items, theirs))
+                archive.writestr(place, _page(learner.name, items, theirs, remarks))
     return len(names)
 
 
@@ -176,8 +184,11 @@ def _once(submissions: Sequence[Submission]) -> list[Submission]:
     return list({item.content or (item.place, item.name): item for item in newest_last}.values())
 
 
-def _page(student: str, submissions: Sequence[Submission], grades: Sequence[Counted]) -> str:
-    parts = []
+def _page(
+    student: str, submissions: Sequence[Submission], grades: Sequence[Counted], remarks: Mapping[str, str]
+) -> str:
+    said = dict.fromkeys(remarks[each.content] for each in submissions if each.content in remarks)
+    parts = [f"<p><b>{html.escape(remark)}</b></p>" for remark in said]
     for item in sorted(grades, key=lambda item: item.attempt.lesson):
         parts.append(_head(item))
         parts += [_tried(each, item) for each in submissions if each.lesson == item.attempt.lesson]

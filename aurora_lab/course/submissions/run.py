@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import tempfile
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
@@ -19,6 +20,7 @@ from aurora_lab.course.notebooks import Notebook, NotebookError
 from aurora_lab.course.own_words import MARK, file_name
 from aurora_lab.course.places import CourseError, find_places
 from aurora_lab.course.plaintext import to_notebook
+from aurora_lab.course.submissions.alike import traces_in
 from aurora_lab.course.submissions.class_words import ClassWords
 from aurora_lab.course.submissions.counting import exercises_of
 from aurora_lab.course.submissions.files import File, collect, is_late, whose
@@ -31,6 +33,7 @@ NO_SEED = (
     "The clusters in this copy of the lesson have names of the learner's own. Grade with the --roster and the "
     "--seed that `handout` was given."
 )
+MERGE_MARK = re.compile(r"^(?:<{7}|>{7})(?: |$)", re.MULTILINE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,6 +41,10 @@ class Graded:
     submissions: list[Submission]
     left_out: dict[str, str]
     """The reason, by name."""
+    failed: list[str]
+    """The names of those on which the grader has failed. That says nothing about the learner."""
+    traces: dict[str, set[bytes]]
+    """What only copies of a file share (see `alike`), by its `content`."""
 
 
 def grade_all(
@@ -67,6 +74,7 @@ def grade_all(
         collected = collect(paths, scratch, reports)
         found: dict[str, Submission] = {}
         to_grade: dict[str, Submission] = {}
+        traces: dict[str, set[bytes]] = {}
 
         def keep(graded: Submission, before: bool) -> None:
             kept = grades.add(graded)
@@ -92,7 +100,9 @@ def grade_all(
             person = Person(known.student, known.student_id, known.feedback) if known else named
             people[file.name] = person
             place = scratch / str(number)
-            taken_up.append(_take_up(file, person, grades, place, words=words, lesson=options.lesson))
+            taken_up.append(
+                _take_up(file, person, grades, place, words=words, lesson=options.lesson, traces=traces)
+            )
         for before, begun, path in taken_up:
             if path is None:
                 keep(begun, before)
@@ -112,15 +122,23 @@ def grade_all(
                 tell(f"These ran out of time, and are tried again, each alone and with more of it: {names}.")
 
             grade_class([Path(path) for path in to_grade], options, jobs, done, late)
-        return Graded(list(found.values()), collected.left_out)
+        failed = [begun.name for begun in to_grade.values() if found[begun.name].trouble]
+        return Graded(list(found.values()), collected.left_out, failed, traces)
 
 
 def _take_up(
-    file: File, person: Person, grades: Grades, place: Path, *, words: ClassWords | None, lesson: str
+    file: File,
+    person: Person,
+    grades: Grades,
+    place: Path,
+    *,
+    words: ClassWords | None,
+    lesson: str,
+    traces: dict[str, set[bytes]],
 ) -> tuple[bool, Submission, Path | None]:
     """Whether it has grades already; the submission, as far as it's known; and a copy, if it has to be graded.
 
-    Raises BrokenChecksError.
+    `traces` gets those of its file. Raises BrokenChecksError.
     """
     begun = Submission(
         file.name, student=person.name, student_id=person.id, late=is_late(file), feedback=person.feedback
@@ -132,6 +150,7 @@ def _take_up(
         return False, replace(begun, trouble=f"It cannot be read ({error.strerror})."), None
     handed_in = datetime.fromtimestamp(stat.st_mtime).astimezone().isoformat(timespec="seconds")
     begun = replace(begun, handed_in=handed_in, content=content_of(content))
+    traces[begun.content] = traces_in(content)
     trouble = number = key = ""
     same = grades.same(file.name, content, person)
     if same is None or (words and words.differ(same.lesson)):
@@ -141,7 +160,7 @@ def _take_up(
             key = _key(notebook, number, person, words)
             same = grades.same(file.name, content + key.encode(), person)
         except NotebookError as error:
-            trouble = str(error).replace(str(file.path), file.name)
+            trouble = _trouble(file, content, error)
         except CourseError:
             trouble = "It does not say of which lesson it is. Name the lesson with --lesson."
     if same is not None and lesson in ("", same.lesson):
@@ -154,6 +173,19 @@ def _take_up(
     copy = place / file_name(number, key)
     copy.write_bytes(notebooks.dumps(notebook).encode() if _is_text(file.path) else content)
     return False, replace(begun, digest=digest_of(content + key.encode(), number)), copy
+
+
+def _trouble(file: File, content: bytes, error: NotebookError) -> str:
+    """Why a file can't be graded, by the name that its owner knows: one from a zip has another here."""
+    own = Path(file.name).name
+    text = content.replace(b"\0", b"").decode(errors="replace").replace("\r\n", "\n")  # it may be UTF-16
+    if not _is_text(file.path) and (mark := MERGE_MARK.search(text)):
+        line = text.count("\n", 0, mark.start()) + 1
+        return (
+            f"{own} has merge marks from git, the first in line {line}. In a text editor, keep one side of each "
+            "conflict, remove the marks, and hand it in again."
+        )
+    return str(error).replace(str(file.path), file.name).replace(file.path.name, own)
 
 
 def _key(notebook: Notebook, lesson: str, person: Person, words: ClassWords | None) -> str:

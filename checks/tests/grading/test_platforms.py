@@ -3,12 +3,17 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from graded_class import GradedClass
+from aurora_lab.course.grading import many
+from aurora_lab.course.grading.grade import Batch, Options
+from aurora_lab.course.places import find_places
+from graded_class import GradedClass, results
 
 CLASSROOM, GRADESCOPE = "classroom50", "gradescope"
 FILES = {CLASSROOM: "result.json", GRADESCOPE: "results.json"}
@@ -47,3 +52,21 @@ def test_too_few_points_are_an_error_where_they_are_asked_for(tmp_path: Path) ->
     taught.hand_in("00_start_here.ipynb", 2)
     assert result(taught, CLASSROOM, "--need", "3")[0] == 1
     assert result(taught, CLASSROOM, "--need", "2")[0] == 0
+
+
+@pytest.mark.parametrize("platform", FILES)
+def test_a_busy_machine_gives_the_platform_no_score(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, platform: str
+) -> None:
+    def too_slow(notebooks: Sequence[Path], _options: Options) -> Batch:
+        return Batch(
+            tuple([replace(each, in_doubt=True) for each in results("00", 0)] for _ in notebooks), "", ""
+        )
+
+    monkeypatch.setattr(many, "grade_batch", too_slow)
+    (tmp_path / FILES[platform]).write_text("of an earlier run")
+    done = GradedClass(tmp_path).grade("--results-for", platform, given=[str(find_places().lesson("00"))])
+    assert done.exit_code == 1
+    assert "too busy" in done.output
+    assert f"{platform} gets no results" in done.output
+    assert not (tmp_path / FILES[platform]).exists()
