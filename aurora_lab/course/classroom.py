@@ -205,9 +205,7 @@ def _records(home: Home) -> list[Path]:
 
 
 def _worked_in(home: Home, record: Path) -> bool:
-    """Whether the learner did something in a lesson. A checkpoint leaves only values behind."""
-    entries = LessonRecord(home, record.stem.removeprefix("lesson-")).all().values()
-    return any(entry.keys() - {"evidence"} for entry in entries)
+    return LessonRecord(home, record.stem.removeprefix("lesson-")).is_worked_in()
 
 
 def _learner(name: str, home: Home, lesson: str, entry: Entry | None) -> Learner:

@@ -184,6 +184,10 @@ class LessonRecord:
     def all(self) -> dict[str, dict[str, Any]]:
         return {name: item for name, item in self._read().items() if isinstance(item, dict)}
 
+    def is_worked_in(self) -> bool:
+        """Whether the learner did something in the lesson. A checkpoint leaves only values behind."""
+        return any(entry.keys() - {"evidence"} for entry in self.all().values())
+
     def predict(self, exercise: str, letter: str) -> str:
         """Commit to a prediction; the first one stays. Returns the one that stands."""
         return str(self._change(exercise, lambda item: item.setdefault("prediction", letter)))

@@ -18,6 +18,7 @@ from aurora_lab.cli.learning.workspace import find_lesson
 from aurora_lab.course.classroom import Learner, NoClassError, current_lesson, homes, look, predictions
 from aurora_lab.course.night.record import marks
 from aurora_lab.course.places import Entry, find_places, read_catalog
+from aurora_lab.region.home import Home
 
 if TYPE_CHECKING:
     from rich.console import RenderableType
@@ -44,15 +45,28 @@ AT_ONCE = 4
 )
 @click.option("--yes", is_flag=True, help="Do not ask before the learners' clusters are removed.")
 @click.option("--once", is_flag=True, help="Print it once, as it is now.")
-def class_command(*, folder: Path, lesson: str, exercise: str, goal: str, yes: bool, once: bool) -> None:
+@click.option(
+    "--csv",
+    "file",
+    type=click.Path(path_type=Path, dir_okay=False),
+    help="Write who took part and what they solved to this file: in all lessons, or in that of --lesson.",
+)
+def class_command(
+    *, folder: Path, lesson: str, exercise: str, goal: str, yes: bool, once: bool, file: Path | None
+) -> None:
     """Show each learner of a workshop and each exercise: solved, or how often tried and what was wrong.
 
     FOLDER has a folder for each learner, as the workshop's hub makes them. Whoever has done nothing for ten minutes is
     marked. It follows the class until Ctrl-C.
     """
     folder = folder.expanduser()
+    if file and (goal or exercise):
+        raise CommandError("--csv only writes a file. Run --checkpoint or --predictions by itself.")
     try:
         regions = homes(folder)
+        if file:
+            _write_list(file, regions, lesson)
+            return
         if goal:
             _bring_all(folder, list(regions), goal, yes=yes)
             return
@@ -87,6 +101,20 @@ def class_command(*, folder: Path, lesson: str, exercise: str, goal: str, yes: b
         raise CommandError(str(error)) from error
     except KeyboardInterrupt:
         return
+
+
+def _write_list(file: Path, regions: dict[str, Home], lesson: str) -> None:
+    """Raises CommandError."""
+    from aurora_lab.course.submissions.attendance import write_attendance  # noqa: PLC0415 - it takes its time
+
+    course = find_places().lessons
+    wanted = find_lesson(course, lesson).number if lesson else ""
+    entries = [each for each in read_catalog(course) if wanted in ("", each.number)]
+    try:
+        write_attendance(file, regions, entries, night=not lesson)
+    except OSError as error:
+        raise CommandError(f"{file} cannot be written ({error.strerror}). Choose another place.") from error
+    click.echo(f"Who took part ({len(regions)}), and what they solved, is in {file}.", err=True)
 
 
 def _board(learners: list[Learner], entry: Entry) -> RenderableType:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import csv
 import json
 import os
 import subprocess
@@ -25,9 +26,9 @@ from aurora_lab.course.classroom import (
     look,
     predictions,
 )
-from aurora_lab.course.night.record import Night, keep
+from aurora_lab.course.night.record import Night, Outcome, keep
 from aurora_lab.course.places import find_places, read_catalog
-from aurora_lab.course.progress import LessonRecord
+from aurora_lab.course.progress import LessonRecord, Progress
 from aurora_lab.region.home import Home
 
 
@@ -192,3 +193,43 @@ def test_a_night_on_call_is_shown_by_the_minute(learners: Path) -> None:
     yesterday = time.time() - NIGHT_SECONDS - 100
     os.utime(learners / "ann" / "region" / "course" / "night.json", (yesterday, yesterday))
     assert look(learners, "05")[0].night is None
+
+
+def test_who_took_part_and_what_they_solved_is_written_for_a_spreadsheet(learners: Path) -> None:
+    def written(*options: str) -> list[list[str]]:
+        done = CliRunner().invoke(
+            main, ["class", str(learners), "--csv", str(learners / "all.csv"), *options]
+        )
+        assert done.exit_code == 0, done.output
+        return list(csv.reader((learners / "all.csv").read_text(encoding="utf-8-sig").splitlines()))[1:]
+
+    entries = read_catalog(find_places().lessons)
+    first, fifth = (chosen(number, [], entries) for number in ("0", "5"))
+    ann = Home(learners / "ann" / "region")
+    for exercise in (*first.exercises, "05.1"):
+        Progress(ann).passed(exercise)
+    keep(
+        ann,
+        Night(7, 45, "2027-01-02", 5, [Outcome("no index", "vouchers", 1, 1, True, ["vouchers", "index"])]),
+    )
+    LessonRecord(Home(learners / "cy" / "region"), "05").answer("05.5", {"by": "a checkpoint"})
+    for name in ("=1+1", TEACHER):
+        (learners / name / "region").mkdir(parents=True)
+    all_of, many = str(len(first.exercises)), str(len(fifth.exercises))
+    rows = written()
+    assert [row[:6] for row in rows] == [
+        ["'=1+1", "", "0", "", "no", ""],
+        ["ann", f"00 {first.title}", all_of, all_of, "yes", " ".join(first.exercises)],
+        ["ann", f"05 {fifth.title}", "1", many, "no", "05.1"],
+        ["ann", "A night on call", "1", "5", "no", ""],
+        ["bo", f"05 {fifth.title}", "0", many, "no", ""],
+        ["cy", "", "0", "", "no", ""],
+    ]
+    assert abs(time.mktime(time.strptime(rows[2][7], "%Y-%m-%d %H:%M")) - time.time()) < 600
+    assert [row[1][:2] for row in written("--lesson", "5")] == ["", "05", "05", ""]
+
+
+def test_a_list_that_cannot_be_written_is_one_clear_error(learners: Path) -> None:
+    command = ["class", str(learners), "--csv", str(learners / "nowhere" / "all.csv")]
+    assert "cannot be written (No such file" in CliRunner().invoke(main, command).output
+    assert "by itself" in CliRunner().invoke(main, [*command, "--checkpoint", "05"]).output
