@@ -129,4 +129,6 @@ def _groups(pairs: Iterable[Pair]) -> Iterator[list[str]]:
 
 
 def _listed(names: Sequence[str]) -> str:
+    if any("," in name for name in names):  # as `Smith, Ann`
+        names = [f"“{name}”" for name in names]
     return f"{', '.join(names[:-1])} and {names[-1]}"

@@ -116,3 +116,8 @@ def test_copies_of_one_file_are_named_whatever_their_answers_but_not_within_a_te
     assert "ann" not in (tmp_path / "grades" / "feedback" / "bo.html").read_text().split()
     assert "Alike" not in taught.book("Name,Team\nann,1\nbo,1\ncy,2\n", "--teams", "roster.csv")[1]
     assert not file.exists()
+
+
+def test_names_with_commas_can_be_told_apart() -> None:
+    (said,) = found(dict.fromkeys(("Lee, Bo", "Smith, Ann"), own("ann")))
+    assert "of “Lee, Bo” and “Smith, Ann” have" in said
