@@ -131,7 +131,7 @@ def test_half_a_grading_is_no_grade(tmp_path: Path, monkeypatch: pytest.MonkeyPa
         (0, "It was not graded to its end."),
     ]
     with pytest.raises(GradeError, match="was not graded to its end"):
-        grade_module.grade(paths[1])
+        grade_module.grade(paths[1], Options(sandbox="limits", runtime="embedded"))
 
 
 WORKFLOW = Path(__file__).resolve().parents[3] / "docker" / "grading" / "grade.yml"
