@@ -104,8 +104,11 @@ def test_who_was_away_for_weeks_is_asked_a_few_the_oldest_first(home: Home) -> N
     assert f"Still due: {17 - AT_ONCE}" in left
 
 
-def test_the_right_option_moves_and_is_judged_and_named_where_it_is(home: Home) -> None:
-    asked, letters = question(PLACES, "08.1"), set()
+def test_the_right_option_moves_and_is_judged_and_named_where_it_is(
+    home: Home, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    asked, letters = replace(TEA, exercise="08.1"), set()
+    monkeypatch.setattr(review, "question", lambda _places, _exercise: asked)
     for seed in range(12):
         solved(home, "08.1")
         shown: list[Card | str] = []
