@@ -3,8 +3,19 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import available, cluster_of
-from .looks import ALONE, CLOSE, CLUSTER, FOLLOWER, WRITER, highest, instance, numbers, points_of, the_rush
+from ..looks import amounts, available, cluster_of, mapping
+from .looks import (
+    ALONE,
+    CLOSE,
+    CLUSTER,
+    FOLLOWER,
+    WRITER,
+    highest,
+    instance,
+    points_of,
+    refuse_pair,
+    the_rush,
+)
 
 FLEET = (WRITER, FOLLOWER, ALONE)
 
@@ -100,7 +111,9 @@ def check_tiers(region: RegionView, evidence: Evidence) -> Passed:
     seen = ", ".join(f"{name} {top:g}" for name, top in tops.items())
     if not tops[ALONE] < tops[WRITER] <= tops[FOLLOWER]:
         raise _shows_nothing(region, found.began, f"Since the latest rush: {seen}.")
-    peaks = numbers(evidence, "peaks", FLEET)
+    for name, peak in mapping(evidence, "peaks", *FLEET).items():
+        refuse_pair(f'peaks["{name}"]', peak)
+    peaks = amounts(evidence, "peaks", *FLEET)
     off = [name for name in FLEET if abs(peaks[name] - tops[name]) > CLOSE]
     if off:
         raise Mistake(

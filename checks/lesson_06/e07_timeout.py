@@ -1,9 +1,9 @@
 from datetime import UTC, datetime, timedelta
 
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import available, cluster_of, number
+from ..looks import available, cluster_of, number, word
 from .looks import CLUSTER, WRITER, resumes
 
 SETTINGS = (5, 10, 20, 60)
@@ -83,7 +83,7 @@ def check_timeout(region: RegionView, evidence: Evidence) -> Passed:
 
 
 def _moment(evidence: Evidence) -> datetime:
-    value = need(evidence, "moment")
+    value = word(evidence, "moment")
     try:
         return datetime.fromisoformat(str(value)).astimezone(UTC)
     except ValueError:

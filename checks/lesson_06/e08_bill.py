@@ -5,8 +5,8 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.billing import Curve
 from aurora_lab.models.price_book import price_book
 
-from ..looks import names
-from .looks import CLOSE, numbers
+from ..looks import alone, amounts, meant, names
+from .looks import CLOSE
 
 DAYS: dict[str, tuple[tuple[float, float], ...]] = {
     "office": ((0, 0.5), (8, 8), (17, 0.5)),
@@ -62,7 +62,7 @@ def check_bill(_region: RegionView, evidence: Evidence) -> Passed:
     """Which days are cheaper than a db.r6g.large."""
     areas = {name: float(Curve.steps(steps).integral(0, 24)) for name, steps in DAYS.items()}
     # In notebooks of earlier releases, the learner computes them.
-    hours = areas if evidence.get("hours") is None else numbers(evidence, "hours", tuple(DAYS))
+    hours = areas if evidence.get("hours") is None else amounts(evidence, "hours", *DAYS)
     for name, area in areas.items():
         if abs(hours[name] - area) > CLOSE:
             raise Mistake(
@@ -93,8 +93,8 @@ def check_bill(_region: RegionView, evidence: Evidence) -> Passed:
 
 def _chosen(evidence: Evidence) -> set[str]:
     """The days in `cheaper`: a list, or all in one string. Their names have blanks. Raises Mistake `no-day`."""
-    given = need(evidence, "cheaper")
-    items = given if isinstance(given, list) else [given]
+    given = meant(need(evidence, "cheaper"))
+    items = [alone(item) for item in given] if isinstance(given, list) else [given]
     text = " ".join(map(str, items)).lower()
     day = "|".join(rf"\b{re.escape(name)}\b" for name in sorted(DAYS, key=len, reverse=True))
     if not all(isinstance(item, str) for item in items) or re.search(

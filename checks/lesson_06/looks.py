@@ -2,10 +2,8 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
 
-from aurora_lab.course.exercises import Evidence, Mistake, need
+from aurora_lab.course.exercises import Mistake
 from aurora_lab.course.region_view import Document, RegionView, SqlError
-
-from ..looks import as_number
 
 CLUSTER = DATABASE = "ferry"
 WRITER, FOLLOWER, ALONE = "ferry-1", "ferry-2", "ferry-3"
@@ -148,20 +146,3 @@ def refuse_pair(name: str, value: Any) -> None:
     """Raise Mistake where a point of a curve stands for its number of ACUs."""
     if isinstance(value, list | tuple) and len(value) > 1:
         raise Mistake("a-point", f"`{name}` is {str(value)[:100]}.", "One number of ACUs.", A_POINT)
-
-
-def numbers(evidence: Evidence, name: str, keys: tuple[str, ...]) -> dict[str, float]:
-    """A dictionary of numbers with these keys. Raises Mistake."""
-    value = need(evidence, name)
-    if isinstance(value, dict):
-        for key in keys:
-            refuse_pair(f'{name}["{key}"]', value.get(key))
-    try:
-        return {key: as_number(value[key], f'{name}["{key}"]') for key in keys}
-    except (TypeError, KeyError):
-        raise Mistake(
-            "not-numbers",
-            f"`{name}` holds {str(value)[:100]}.",
-            f"A dictionary with a number for each of {', '.join(keys)}.",
-            "Give the number alone, without quotes or a unit. (Or is a function missing its `return`?)",
-        ) from None

@@ -1,7 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import MILLION, MONTH_SECONDS, RIGHT, amounts, dollars, io_price, metered, rows, stands_for
+from ..looks import amounts
+from .looks import MILLION, MONTH_SECONDS, RIGHT, dollars, io_price, metered, rows, stands_for
 
 SCANS = 300
 LEAST_WRITES = 4

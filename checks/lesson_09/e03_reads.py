@@ -108,6 +108,14 @@ def check_reads(region: RegionView, evidence: Evidence) -> Passed:
         seen = f"`before` is {before:g} page reads."
         if small:
             raise too_small(seen)
+        if evidence.get("after") is None:
+            raise Mistake(
+                "stopped-halfway",
+                f"{seen} The index is there, and `after` has no value.",
+                "The page reads without the index, and with it.",
+                "Did the cell stop because the index already existed, as it does the second time? Then run "
+                '`billed("drop index parcel_address")` first. And of the two numbers from `billed`, keep the first.',
+            )
         raise Mistake("measured-too-late", seen, "The page reads from before there was an index.")
     after = metered(evidence, "after")
     if after > before / 10:

@@ -1,7 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import PAIR, indexes, numbers, rebuilt, too_small
+from ..looks import numbers
+from .looks import PAIR, advising, indexes, rebuilt, too_small
 
 ADDRESS, NOTE = "(address", "(note"
 """What follows the method in the definition of an index."""
@@ -127,6 +128,5 @@ def check_index(region: RegionView, evidence: Evidence) -> Passed:
 
 
 def _measured(evidence: Evidence, name: str) -> list[float]:
-    return numbers(
-        evidence, name, PAIR, f"Keep both numbers that `billed` returns: `{name} = billed(*arrivals())`."
-    )
+    with advising(f"Keep both numbers that `billed` returns: `{name} = billed(*arrivals())`."):
+        return numbers(evidence, name, PAIR)

@@ -3,8 +3,8 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.billing import bill
 from aurora_lab.models.price_book import price_book
 
-from ..looks import cluster_of, writer_of
-from .looks import CLUSTER, MILLION, MONTH, RIGHT, amounts, dollars, io_price, price, stands_for
+from ..looks import amounts, cluster_of, writer_of
+from .looks import CLUSTER, MILLION, MONTH, RIGHT, advising, dollars, io_price, price, stands_for
 
 LARGE, XLARGE = "db.r6g.large", "db.r6g.xlarge"
 HALF_A_DOLLAR = 0.5
@@ -74,7 +74,8 @@ def _sum(
 def check_sum(region: RegionView, evidence: Evidence) -> Passed:
     """The parts of the bill, from quantities that the region has counted."""
     writer_of(cluster_of(region, CLUSTER))
-    used = amounts(evidence, "used", LARGE, XLARGE, "volume", "page reads", "log writes", how=AGAIN)
+    with advising(AGAIN):
+        used = amounts(evidence, "used", LARGE, XLARGE, "volume", "page reads", "log writes")
     metered = region.metered(CLUSTER)
     assert metered is not None, "its writer is there"
     now = {

@@ -6,7 +6,8 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.billing import BreakEven, break_even
 from aurora_lab.models.price_book import price_book
 
-from .looks import MILLION, MONTH, cluster, near, numbers, rounded
+from ..looks import numbers
+from .looks import MILLION, MONTH, advising, cluster, near, rounded
 
 CLUSTERS = (
     'storage_gb = 150\ninstances = [ { class = "db.r6g.2xlarge", count = 2 } ]',
@@ -79,8 +80,8 @@ shares = [share(*each) for each in CLUSTERS.values()]
 )
 def check_crossing(_region: RegionView, evidence: Evidence) -> Passed:
     """The learner's function on three clusters, against both bills of each."""
-    how = "The last lines of the answer cell make one for each cluster. Leave them as they were."
-    found, shares = (numbers(evidence, name, len(CLUSTERS), how) for name in ("crossings", "shares"))
+    with advising("The last lines of the answer cell make one for each cluster. Leave them as they were."):
+        found, shares = (numbers(evidence, name, len(CLUSTERS)) for name in ("crossings", "shares"))
     pairs = [break_even(price_book(), cluster(text), 0, MONTH) for text in CLUSTERS]
     seen = f"Break-even points: {', '.join(f'{each:,.0f}' for each in found)} I/Os a month."
     expected = "For each cluster, the number of I/Os at which both bills are equal."

@@ -1,7 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import MONTH, dollars, io_price, near, numbers, price
+from ..looks import numbers
+from .looks import MONTH, advising, dollars, io_price, near, price
 
 DESIGNS = (
     (0.26, 1, 0, 0, False),
@@ -59,8 +60,8 @@ _RIGHT_FACTOR, _RIGHT_IO = "(1.30 if optimized else 1)", "(0 if optimized else i
 )
 def check_tool(_region: RegionView, evidence: Evidence) -> Passed:
     """The mended function on four designs."""
-    how = "The last lines of the answer cell make one for each design. Leave them as they were."
-    totals = numbers(evidence, "totals", len(DESIGNS), how)
+    with advising("The last lines of the answer cell make one for each design. Leave them as they were."):
+        totals = numbers(evidence, "totals", len(DESIGNS))
     seen = f"Totals: {', '.join(dollars(each) for each in totals)}."
     expected = "What each of the four designs costs a month."
     if all(map(near, totals, _totals())):

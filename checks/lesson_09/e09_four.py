@@ -1,7 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import MONTH, RIGHT, amounts, dollars, price, stands_for
+from ..looks import amounts
+from .looks import MONTH, RIGHT, dollars, price, stands_for
 
 
 def _save(

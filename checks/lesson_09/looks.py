@@ -1,4 +1,5 @@
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from fractions import Fraction
 from typing import Any
 
@@ -79,26 +80,15 @@ def metered(evidence: Evidence, name: str) -> float:
     return as_number(value, name)
 
 
-def numbers(evidence: Evidence, name: str, count: int, how: str) -> list[float]:
-    """A list of so many numbers; `how` says how to get them. Raises Mistake."""
-    value = need(evidence, name)
-    if not isinstance(value, list | tuple) or len(value) != count:
-        raise Mistake("not-numbers", f"`{name}` holds {str(value)[:100]}.", f"{count} numbers.", how)
-    return [as_number(item, f"{name}[{place}]") for place, item in enumerate(value)]
-
-
-def amounts(evidence: Evidence, name: str, *keys: str, how: str = "") -> dict[str, float]:
-    """A dictionary with numbers of these keys; `how` says how to get it. Raises Mistake."""
-    value = need(evidence, name)
-    missing = [key for key in keys if not isinstance(value, Mapping) or key not in value]
-    if missing:
-        raise Mistake(
-            "no-amount",
-            f"`{name}` has no {missing[0]!r}. It holds {str(value)[:100]}.",
-            f"A number for each of {', '.join(keys)}.",
-            how or "Write a dictionary, like the one in the answer cell's comment.",
-        )
-    return {key: as_number(value[key], f"{name}[{key!r}]") for key in keys}
+@contextmanager
+def advising(how: str) -> Iterator[None]:
+    """Inside, a card about the form of a list or dictionary also says how to get the right one."""
+    try:
+        yield
+    except Mistake as mistake:
+        if mistake.name in ("not-numbers", "not-a-dictionary"):
+            mistake.explanation = f"{mistake.explanation} {how}".strip()
+        raise
 
 
 def rows(region: RegionView, query: str) -> list[tuple[Any, ...]]:

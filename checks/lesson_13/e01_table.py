@@ -1,9 +1,7 @@
-from collections.abc import Mapping
-
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import names
+from ..looks import mapping, names
 from .looks import CANDIDATES, RULES, listed
 
 WRONG_LINES = {
@@ -72,10 +70,10 @@ def _but(left: str) -> str:
 )
 def check_table(_region: RegionView, evidence: Evidence) -> Passed:
     """Each line names those who can do it, by the facts."""
-    table = need(evidence, "can")
+    table = mapping(evidence, "can")
     found: dict[str, set[str]] = {}
     for requirement in RULES:
-        line = table.get(requirement) if isinstance(table, Mapping) else None
+        line = table.get(requirement)
         if not isinstance(line, str | list):
             raise Mistake(
                 "no-line",

@@ -1,9 +1,10 @@
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
+from ..looks import mapping
 from .looks import CANDIDATES, RULES, listed
 
 READS_TOO, BIG = "standby answers reads", "10,000 rows a transaction"
@@ -78,11 +79,9 @@ def _loop(condition: str, then: str) -> str:
 )
 def check_decides(_region: RegionView, evidence: Evidence) -> Passed:
     """For each customer the one requirement without which the answer would be another."""
-    told = need(evidence, "decides")
+    told = mapping(evidence, "decides")
     right = {customer: deciding(requirements)[0] for customer, requirements in CUSTOMERS.items()}
-    found = {
-        customer: _one(told.get(customer)) if isinstance(told, Mapping) else None for customer in CUSTOMERS
-    }
+    found = {customer: _one(told.get(customer)) for customer in CUSTOMERS}
     expected = "For each customer, the requirement that changes the answer when you drop it."
     if found != right and (line := _wrong_line(evidence.get("can"))):
         raise Mistake(
@@ -97,7 +96,7 @@ def check_decides(_region: RegionView, evidence: Evidence) -> Passed:
                 "no-customer",
                 f"`decides` has nothing for {customer!r}. It holds {str(told)[:100]}.",
                 expected,
-                "Make it a dictionary, with each customer's name as a key.",
+                "Give it an entry for each customer, with the name from `CUSTOMERS` as the key.",
             )
         if requirement in CANDIDATES:
             raise Mistake("a-candidate", f"For the {customer}, you say {requirement!r}.", expected)

@@ -101,6 +101,17 @@ def test_a_query_cannot_be_measured_again_on_the_small_table() -> None:
     assert (found.name, "LOAD" in found.explanation) == ("too-small", True)
 
 
+def test_a_second_run_that_stops_at_the_index_is_named() -> None:
+    table = {
+        "analyze": [("Buffers: shared hit=3",)],
+        "explain": [("Index Scan",)],
+        "block_size": [(2778,)],
+        "pg_relation_size": [(LARGE,)],
+        "pg_indexes": INDEXES,
+    }
+    assert card("09.3", table, {"before": 0}).name == "stopped-halfway"
+
+
 def test_a_copy_without_all_columns_is_named() -> None:
     table = {"to_regclass": [("parcel",)], "pg_attribute": [("id",), ("address",)]}
     assert card("09.5", table, {}).name == "lost-columns"

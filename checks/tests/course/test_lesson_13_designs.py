@@ -87,7 +87,7 @@ def test_the_wish_that_decides_may_stand_in_a_list() -> None:
     ("told", "mistake"),
     [
         ({}, "no-customer"),
-        (list(DECIDES.values()), "no-customer"),
+        (list(DECIDES.values()), "not-a-dictionary"),
         ({**DECIDES, "shop": "mysql"}, "no-requirement"),
         ({**DECIDES, "shop": "rds-mysql"}, "a-candidate"),
         ({**DECIDES, "radio": "PostgreSQL extensions"}, "rules-out-most"),
