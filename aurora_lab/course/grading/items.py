@@ -190,11 +190,23 @@ class ExerciseItem(_Item):
             failures += notebook.begin(block)
             failures += notebook.run_cells([*block.answer, *block.after])
             verdict = notebook.verdict(self.exercise)
+            if verdict.passed:
+                failures += self._go_on()
+            elif block.again:
+                failures += notebook.run_cells([*block.again, *block.after])
+                verdict = notebook.verdict(self.exercise)
         except StoppedError as error:
             verdict = _stopped(self.exercise, error)
         if verdict.passed and failures and not self.answered:
             verdict = Verdict(self.exercise.id, False, CELL_FAILED, failures[0], NO_ERROR)
         return verdict, failures
+
+    def _go_on(self) -> list[str]:
+        """Run the cells below a check that has passed: later answers may need them, but this one has its point."""
+        try:
+            return self.notebook.run_cells(self.block.below)
+        except StoppedError as error:
+            return [str(error)]
 
 
 def _following(verdict: Verdict, unsolved: str) -> Verdict:

@@ -60,8 +60,9 @@ class GradedNight(GradedNotebook):
             NUMBER, {name: _exercise(name, each) for name, each in self.planned.items()}, "", CELL_SECONDS
         )
         self.blocks = restore(self.nb, hand_in(seed))
-        self.blocks[0].before = []  # each new pizzeria has another login
         for block in self.blocks:
+            # Each new pizzeria has another login, and each call is answered once.
+            block.before, block.answer, block.below, block.again = [], block.own, [], []
             exercise = self.lesson[block.exercise]
             yield ExerciseItem.from_parent(
                 self,

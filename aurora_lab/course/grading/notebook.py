@@ -19,6 +19,7 @@ from nbval.plugin import IPyNbCell, IPyNbFile, NbCellError  # type: ignore[impor
 from aurora_lab.course import notebooks
 from aurora_lab.course.checker import NOT_AVAILABLE, REGION_GONE, TOO_SLOW, Verdict, judge
 from aurora_lab.course.exercises import BrokenChecksError, Exercise, Lesson, Wrong, load_lesson
+from aurora_lab.course.grading.borrowed import borrow
 from aurora_lab.course.grading.confinement import MEBIBYTE, Limits
 from aurora_lab.course.grading.copied import CopiedValues
 from aurora_lab.course.grading.forked import Shared
@@ -119,6 +120,7 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
         self.bare = {block.exercise: block.answer for block in restore(handed_out, handed_out)}
         try:
             self.blocks = restore(self.nb, handed_out)
+            borrow(self.blocks, [cell.source for cell in self.nb.cells if cell.cell_type == "code"])
         except (AttributeError, KeyError, TypeError, ValueError) as error:
             self.trouble = (
                 f"{self.path.name} has cells that no notebook has ({type(error).__name__}: {error})."
@@ -164,7 +166,7 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
                 block=block,
                 exercise=exercise,
                 filled_in=exercise.id in filled_in,
-                answered=_words(block.answer) != _words(self.bare[exercise.id]),
+                answered=_words([*block.answer, *block.below]) != _words(self.bare[exercise.id]),
             )
             if exercise.id == last:
                 return

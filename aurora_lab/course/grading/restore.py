@@ -1,16 +1,23 @@
 """Puts a learner's answers back into the original lesson, and nothing else of the submission.
 
-Given cells and checks always come from the lesson as it was handed out, even if the submission lacks, repeats or
-changes them. The learner's cells are found by their exercise id; cells that the learner added belong to the exercise in
-whose part of the notebook they are. Tags and skip marks are dropped. Stored outputs only say what learners may have
-copied from them.
+Given cells and checks always come from the lesson as it was handed out, even if the submission lacks or changes them.
+Tags and skip marks are dropped. Stored outputs only say what learners may have copied from them.
+
+Answers are found by their exercise id, and cells that the learner added by where they stand:
+
+    a cell of their own                      runs                           and if the check fails
+    under an exercise's heading              with that answer
+    between a given cell and the check       with that answer               once more
+    below the check                          after the check                the check is asked again after it
+    anywhere else                            where it stands
+    further down, with `lab.check` after it  where it stands                before that check is asked again
 """
 
 from __future__ import annotations
 
 import linecache
 import re
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -47,73 +54,149 @@ class Block:
     answer: list[CodeCell] = field(default_factory=list)
     after: list[CodeCell] = field(default_factory=list)
     """Up to the check, and the check."""
+    below: list[CodeCell] = field(default_factory=list)
+    """The learner's cells below the check."""
+    again: list[CodeCell] = field(default_factory=list)
+    """The learner's cells that may have mended the answer, those of `below` among them."""
+
+    @property
+    def own(self) -> list[CodeCell]:
+        """All that the learner has written here, but for the prediction."""
+        return [cell for cell in (*self.before, *self.answer, *self.below) if cell.role == "answer"]
+
+
+HEADING = "heading"
+"""The role of prose that begins a part of a lesson."""
+IN, UNDER, BELOW, AGAIN = "in", "under", "below", "again"
+Place = tuple[str, str]
+"""Where a learner's code runs: IN or UNDER a cell of the lesson, by its id; BELOW or AGAIN, with an exercise."""
+ASIDE = re.compile(r"(?:\s*+lab\.(?:check|hint|map|fact|progress|resume)\([^()]*+\))*+\s*+")
+"""A cell that only asks the lab something."""
 
 
 def restore(submission: Notebook, lesson: Notebook) -> list[Block]:
     """The cells to run for a submission, block by block."""
-    theirs = _by_answer(submission, lesson)
+    theirs = _by_place(submission, lesson)
     printed = {
-        str(notebooks.mark(cell).get("id") or cell.get("id")): _printed(cell) for cell in _code(submission)
+        str(notebooks.mark(cell).get("id") or cell.get("id")): stored_output(cell)
+        for cell in _code(submission)
     }
     blocks = [Block("")]
-    for cell in _code(lesson):
-        mark = notebooks.mark(cell)
+    for mark, cell in _landmarks(lesson):
         role, exercise = mark.get("role", "given"), mark.get("exercise", "")
         block = blocks[-1]
         if role in LEARNERS:
-            cells = [CodeCell(text, role, exercise) for text in theirs.get(mark["id"], [])]
+            cells = [CodeCell(text, role, exercise) for text in theirs[IN, mark["id"]]]
+        elif role == HEADING:
+            cells = []
         else:
             cells = [CodeCell(cell.source, role, exercise, printed.get(mark.get("id", ""), ""))]
         if role == "answer":
             block.exercise = exercise
+            block.before = [
+                replace(each, exercise=exercise) if each.role == role else each for each in block.before
+            ]
             block.answer += cells
+            block.below = [CodeCell(text, role, exercise) for text in theirs[BELOW, exercise]]
+            block.again = [CodeCell(text, role, exercise) for text in theirs[AGAIN, exercise]]
         elif block.exercise:
             block.after += cells
         else:
-            block.before += cells
+            block.before += [*cells, *(CodeCell(text, "answer", "") for text in theirs[UNDER, mark["id"]])]
         if role == "check":
             blocks.append(Block(""))
     return [block for block in blocks if block.exercise or block.before]
 
 
-def _by_answer(submission: Notebook, lesson: Notebook) -> dict[str, list[str]]:
-    """The submission's own code, by the id of the lesson's cell that it answers."""
-    marks = [notebooks.mark(cell) for cell in _code(lesson)]
-    place = {mark["id"]: number for number, mark in enumerate(marks)}
-    theirs: dict[str, list[str]] = {}
-    here = 0
-    for mark, source in code_of(submission, lesson):
-        known = mark.get("id") in place and mark == marks[place[mark["id"]]]
+def _by_place(submission: Notebook, lesson: Notebook) -> defaultdict[Place, dict[str, None]]:
+    """The submission's own code, by where it runs: in order, and each source once."""
+    found = list(code_of(submission, lesson))
+    there = {mark.get("id") for mark, _ in found}
+    # A heading that the submission lacks doesn't part its cells.
+    marks = [mark for mark, _ in _landmarks(lesson) if mark["role"] != HEADING or mark["id"] in there]
+    number = {mark["id"]: place for place, mark in enumerate(marks)}
+    theirs: defaultdict[Place, dict[str, None]] = defaultdict(dict)
+
+    def add(place: Place, source: str) -> None:
+        if source.strip():
+            theirs[place][source] = None
+
+    # Nothing works above the first cell, which imports the lab.
+    here = first = next((place for place, mark in enumerate(marks) if mark["role"] != HEADING), 0)
+    in_a_row: list[str] = []
+    for mark, source in found:
+        known = mark.get("id") in number and mark == marks[number[mark["id"]]]
         if known:
-            here = place[mark["id"]]
+            here, in_a_row = max(first, number[mark["id"]]), []
         if known and mark["role"] in LEARNERS:
-            answer = mark["id"]
-        elif mark and mark.get("role") not in LEARNERS:
-            continue  # a given cell or a check: ours is run instead
-        else:
-            answer = _answer_at(marks, here)
-        if source.strip() and source not in theirs.setdefault(answer, []):
-            theirs[answer].append(source)
+            add((IN, mark["id"]), source)
+            continue
+        is_own = not mark or mark.get("role") in LEARNERS
+        # Of a given cell, ours is run instead. So it is of a check, but somebody may have answered in there.
+        if (is_own or (known and mark["role"] == "check")) and not ASIDE.fullmatch(source):
+            in_a_row.append(source)
+            for place in _places(marks, here) if is_own else ():
+                add(place, source)
+        for exercise in _checked(source, marks[: here + 1]) if is_own or known else ():
+            for each in in_a_row:
+                add((AGAIN, exercise), each)
     return theirs
 
 
-def _answer_at(marks: list[dict[str, str]], here: int) -> str:
-    """The id of the answer that a learner's cell belongs to, if it follows the lesson's cell `here`."""
-    start = here + 1 if marks[here]["role"] == "check" else here
-    later = [mark for mark in marks[start:] if mark["role"] in ("answer", "check")]
-    if later and later[0]["role"] == "check":
-        # Between an answer and its check: it belongs to that answer.
-        return next(
-            mark["id"]
-            for mark in marks
-            if mark["role"] == "answer" and mark["exercise"] == later[0]["exercise"]
-        )
-    if later:
-        return later[0]["id"]
-    return [mark["id"] for mark in marks if mark["role"] == "answer"][-1]
+def _places(marks: Sequence[Mark], here: int) -> list[Place]:
+    """Where a cell of the learner's runs that follows the lesson's cell `here`."""
+    start = max(
+        place for place in range(here + 1) if not place or marks[place]["role"] in ("answer", "check")
+    )
+    last, since = marks[start], [mark["role"] for mark in marks[start + 1 : here + 1]]
+    again = [(AGAIN, last.get("exercise", ""))]
+    if last["role"] == "answer":
+        return [(IN, last["id"]), *(again if "given" in since else ())]
+    later = [mark["role"] for mark in marks[here + 1 :]]
+    if "answer" not in later:
+        return [(BELOW, last["exercise"]), *again]
+    again = again if last["role"] == "check" and HEADING not in since else []
+    if HEADING not in later[: later.index("answer")]:
+        return [(IN, marks[here + 1 + later.index("answer")]["id"]), *again]
+    return [
+        (BELOW, last["exercise"]) if marks[here]["role"] == "check" else (UNDER, marks[here]["id"]),
+        *again,
+    ]
 
 
-def _printed(cell: Notebook) -> str:
+def _checked(source: str, above: Iterable[Mark]) -> set[str]:
+    """The exercises that a cell checks, of those whose own check isn't further down."""
+    called = {f"{lesson}.{number}" for role, lesson, number in CALL.findall(source) if role == "check"}
+    return called & {mark["exercise"] for mark in above if mark["role"] == "check"}
+
+
+def changed_cells(submission: Notebook, lesson: Notebook) -> dict[str, str]:
+    """The given cells that a learner has changed, as they were, each with the exercise that follows it."""
+    theirs = {mark.get("id"): _words(source) for mark, source in code_of(submission, lesson)}
+    changed: dict[str, str] = {}
+    exercise = ""
+    for mark, cell in reversed(list(_landmarks(lesson))):
+        exercise = mark.get("exercise", exercise)
+        if exercise and mark["role"] == "given" and theirs.get(mark["id"]) not in (None, _words(cell.source)):
+            changed[cell.source] = exercise
+    return dict(reversed(changed.items()))
+
+
+def _landmarks(lesson: Notebook) -> Iterator[tuple[Mark, Notebook]]:
+    """A lesson's code and its headings, each with its mark."""
+    for cell in lesson.cells:
+        if cell.cell_type == "code":
+            yield {"role": "given", "id": cell.get("id", ""), **notebooks.mark(cell)}, cell
+        elif heading := _heading(cell):
+            yield {"role": HEADING, "id": heading}, cell
+
+
+def _heading(cell: Notebook) -> str:
+    found = re.search(r"^#+ .*", cell.source, re.MULTILINE) if cell.cell_type == "markdown" else None
+    return found[0] if found else ""
+
+
+def stored_output(cell: Notebook) -> str:
     """The output that a notebook has stored for a cell; empty if it cannot be read."""
     with suppress(AttributeError, KeyError, TypeError):
         return text(cell.get("outputs") or ())
@@ -167,23 +250,39 @@ def is_night(path: Path) -> bool:
 
 
 def code_of(submission: Notebook, lesson: Notebook) -> Iterator[tuple[Mark, str]]:
-    """Each cell that is code, or was, with its mark in the lesson, or {} if the learner has added it."""
-    marked = [(mark, _words(cell.source)) for cell in lesson.cells if (mark := notebooks.mark(cell))]
+    """Each cell that is code, or was, with its mark in the lesson, or {} if the learner has added it.
+
+    The lesson's headings are among them, without a source. A second copy of a given cell, or of a check, is the
+    learner's: that's how people start an experiment over.
+    """
+    marked = [(mark, _words(cell.source)) for mark, cell in _landmarks(lesson)]
     place = {str(mark["id"]): number for number, (mark, _) in enumerate(marked)}
-    here = -1
+    lost = place.keys() - {str(notebooks.mark(cell).get("id") or cell.get("id")) for cell in submission.cells}
+    here, seen, previous = -1, set[int](), None
     for cell in submission.cells:
         mark = notebooks.mark(cell)
         known = place.get(str(mark.get("id", "") if mark else cell.get("id", "")))
-        if not mark and known is None and cell.cell_type == "code":
-            known = _by_words(cell.source, marked, here)
+        if not mark and known is None:
+            is_code = cell.cell_type == "code"
+            known = _by_words(cell.source, marked, here, lost) if is_code else place.get(_heading(cell))
         if known is not None:
-            mark, here = mark or marked[known][0], known
-        if cell.cell_type == "code" or mark.get("role") in LEARNERS:
+            mark = mark or marked[known][0]
+            if known in seen and known != previous and mark.get("role") in ("given", "check", HEADING):
+                mark = {}
+            else:
+                here = known
+                seen.add(known)
+        previous = known
+        if mark.get("role") == HEADING:
+            yield mark, ""
+        elif cell.cell_type == "code" or mark.get("role") in LEARNERS:
             yield mark, cell.source
 
 
-def _by_words(source: str, marked: Sequence[tuple[Mark, str]], here: int) -> int | None:
-    """The number of the lesson's cell that this one copies: given cells and checks by their text, predictions by their
+def _by_words(
+    source: str, marked: Sequence[tuple[Mark, str]], here: int, lost: Collection[str]
+) -> int | None:
+    """The number of the lost cell that this one copies: given cells and checks by their text, predictions by their
     call.
     """
     words, calls = _words(source), CALL.findall(source)
@@ -191,7 +290,8 @@ def _by_words(source: str, marked: Sequence[tuple[Mark, str]], here: int) -> int
     found = [
         number
         for number, (mark, text) in enumerate(marked)
-        if mark["id"] in predicted or (mark["role"] not in LEARNERS and text == words)
+        if mark["id"] in lost
+        and (mark["id"] in predicted or (mark["role"] not in (*LEARNERS, HEADING) and text == words))
     ]
     # Some cells stand in a lesson more than once, as `lab.map()`.
     return next((number for number in found if number > here), found[-1] if found else None)
@@ -283,7 +383,7 @@ def _solved(cells: Iterable[CodeCell]) -> list[CodeCell]:
 def handing_over(lesson: Lesson, solved: Sequence[Block], count: int, own: Sequence[Block]) -> CodeCell:
     """The cell that ends the solution's first blocks, and restores the learner's own definitions."""
     secret = [name for block in solved[:count] for name in _answers_alone(lesson, solved, block, count)]
-    answers = [cell.source for block in own[:count] for cell in block.answer]
+    answers = [cell.source for block in own[:count] for cell in block.own]
     arguments = f"{lesson.id!r}, {secret!r}, {answers!r}"
     module = f"__import__({__name__!r}, fromlist=['hand_over'])"
     return CodeCell(f"{module}.hand_over(get_ipython(), {arguments})", SOLVED, "")

@@ -8,7 +8,9 @@ from typing import Any
 import pytest
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.grading.restore import Block, restore
+from aurora_lab.course.grading.borrowed import borrow
+from aurora_lab.course.grading.restore import Block, CodeCell, changed_cells, restore
+from aurora_lab.course.places import find_places
 
 
 def cell(role: str, exercise: str, source: str, name: str = "") -> Any:
@@ -25,7 +27,7 @@ def lesson() -> Any:
         cell("prediction", "99.1", "choice 1"),
         cell("answer", "99.1", "stub 1"),
         cell("check", "99.1", "check 1"),
-        notebooks.prose("words", "words"),
+        notebooks.prose("Words.\n\n## 2 · The second part", "words"),
         cell("given", "", "look", "cell-2"),
         cell("answer", "99.2", "stub 2"),
         cell("given", "", "between", "cell-3"),
@@ -42,7 +44,9 @@ def answered() -> Any:
 
 
 def run_order(blocks: list[Block]) -> list[str]:
-    return [item.source for block in blocks for item in [*block.before, *block.answer, *block.after]]
+    return [
+        item.source for block in blocks for item in [*block.before, *block.answer, *block.after, *block.below]
+    ]
 
 
 WANTED = ["setup", "choice 1", "mine 1", "check 1", "look", "mine 2", "between", "check 2", "the end"]
@@ -89,15 +93,130 @@ def test_given_cells_and_checks_are_ours_whatever_became_of_them(spoil: Any) -> 
     assert run_order(restore(theirs, lesson())) == WANTED
 
 
+def sources(cells: list[CodeCell]) -> list[str]:
+    return [item.source for item in cells]
+
+
 def test_cells_that_a_learner_added_belong_to_their_stretch() -> None:
     theirs = answered()
-    theirs.cells.insert(9, notebooks.code("late", "d"))
-    theirs.cells.insert(7, notebooks.code("more of 2", "c"))
-    theirs.cells.insert(4, notebooks.code("before 2", "b"))
-    theirs.cells.insert(3, notebooks.code("more of 1", "a"))
-    blocks = {block.exercise: block for block in restore(theirs, lesson())}
-    assert [item.source for item in blocks["99.1"].answer] == ["mine 1", "more of 1"]
-    assert [item.source for item in blocks["99.2"].answer] == ["before 2", "mine 2", "more of 2", "late"]
+    for place, source in {
+        10: "last",
+        9: "late",
+        8: "more of 2",
+        5: "before 2",
+        4: "below 1",
+        3: "more of 1",
+    }.items():
+        theirs.cells.insert(place, notebooks.code(source, f"own-{place}"))
+    first, second, _ = restore(theirs, lesson())
+    assert sources(first.answer) == ["mine 1", "more of 1"]
+    assert sources(first.below) == sources(first.again) == ["below 1"]
+    assert sources(second.answer) == ["before 2", "mine 2", "more of 2"]
+    assert sources(second.below) == ["late", "last"]
+    assert sources(second.again) == ["more of 2", "late", "last"]
+
+
+def test_without_the_prose_a_cell_between_two_exercises_may_answer_either() -> None:
+    theirs = answered()
+    theirs.cells[4] = notebooks.code("whose?", "own")
+    first, second, _ = restore(theirs, lesson())
+    assert (sources(first.below), sources(first.again)) == ([], ["whose?"])
+    assert sources(second.answer) == ["whose?", "mine 2"]
+
+
+PLACES = find_places()
+
+
+def with_cells(number: str, added: dict[str, list[str]]) -> tuple[Any, Any]:
+    """A lesson with new cells below the last one that has some words; and the lesson as it was."""
+    handed_out = notebooks.read(PLACES.lesson(number))
+    theirs = copy.deepcopy(handed_out)
+    for words, cells in added.items():
+        place = max(place for place, item in enumerate(theirs.cells) if words in item.source) + 1
+        theirs.cells[place:place] = [notebooks.code(text, f"own-{place}-{n}") for n, text in enumerate(cells)]
+    return theirs, handed_out
+
+
+def blocks_of(theirs: Any, handed_out: Any) -> dict[str, Block]:
+    blocks = restore(theirs, handed_out)
+    borrow(blocks, [item.source for item in theirs.cells if item.cell_type == "code"])
+    return {block.exercise: block for block in blocks}
+
+
+def test_a_cell_between_two_exercises_runs_before_the_next_experiment() -> None:
+    """After it, this one would replace the incident that 16.2 is about."""
+    blocks = blocks_of(*with_cells("16", {"# before and after": ["pizza.incident(1, seed=3)"]}))
+    before = [source.partition("\n")[0] for source in sources(blocks["16.2"].before)]
+    assert before.index("pizza.incident(1, seed=3)") < before.index("pizza.incident(2, seed=16)")
+    assert len(blocks["16.2"].answer) == 1
+
+
+def test_a_look_at_the_map_does_not_move_an_answer_to_where_the_lesson_looks() -> None:
+    blocks = blocks_of(*with_cells("00", {"version = ...": ["lab.map()", 'lab.hint("00.1")', "version = 1"]}))
+    assert sources(blocks["00.1"].answer)[1:] == ["version = 1"]
+
+
+def test_a_copy_of_a_given_cell_starts_the_experiment_over() -> None:
+    theirs, handed_out = with_cells("16", {"cause_2 = ": ["second try"]})
+    given = next(item for item in theirs.cells if item.source.startswith("pizza.incident(2"))
+    theirs.cells.insert([item.source for item in theirs.cells].index("second try"), copy.deepcopy(given))
+    assert sources(blocks_of(theirs, handed_out)["16.2"].answer)[1:] == [given.source, "second try"]
+
+
+@pytest.mark.parametrize("cells", [["version = 1", 'lab.check("00.1")'], ["version = 1\nlab.check('00.1')"]])
+def test_a_cell_further_down_may_mend_the_exercise_that_it_checks(cells: list[str]) -> None:
+    blocks = blocks_of(*with_cells("00", {"## 4 · Write something": cells}))
+    assert sources(blocks["00.1"].again) == cells[:1]
+    assert cells[0] in sources(blocks["00.4"].before)
+
+
+def test_an_answer_in_the_cell_of_its_check_is_tried() -> None:
+    theirs, handed_out = with_cells("00", {})
+    check = next(item for item in theirs.cells if item.id == "check-00-1")
+    check.source = f"version = 1\n{check.source}"
+    block = blocks_of(theirs, handed_out)["00.1"]
+    assert (sources(block.again), sources(block.after)) == ([check.source], ['lab.check("00.1")'])
+
+
+def test_an_answer_gets_the_definitions_that_it_lacks_and_nothing_else() -> None:
+    helpers = """import json, re
+DOT = "."
+unused = 1
+found = "mine"
+made = rds.create_db_cluster()
+def newest(found):
+    return json.dumps(found) + DOT + str(newest)"""
+    added = {"version = ...": ["!echo\nversion = newest(found), math.pi, made"], "## One more": [helpers]}
+    theirs, handed_out = with_cells("00", added)
+    first = next(item for item in theirs.cells if item.cell_type == "code")
+    first.source += "\nimport math"
+    borrowed = blocks_of(theirs, handed_out)["00.1"].before[-1].source
+    defined: dict[str, Any] = {}
+    exec(borrowed, defined)
+    assert defined.keys() - {"__builtins__"} == {"json", "re", "math", "DOT", "newest"}
+    assert defined["newest"](1).startswith("1.")
+    assert changed_cells(theirs, handed_out) == {first.source.removesuffix("\nimport math"): "00.1"}
+
+
+@pytest.mark.parametrize(
+    "source", ["(" * 5000, "-" * 9000 + "x", "x" + ".a" * 4000, "\0", "y = '\\d'", "x" * 20_000]
+)
+def test_code_that_python_cannot_read_is_left_to_the_kernel(source: str) -> None:
+    blocks = blocks_of(
+        *with_cells("00", {"version = ...": [source, "lacking"], "## One more": [f"z = {source}"]})
+    )
+    assert sources(blocks["00.1"].answer)[1:] == [source, "lacking"]
+    assert {item.role for item in blocks["00.1"].before} == {"given", "prediction"}
+
+
+@pytest.mark.parametrize("number", PLACES.numbers())
+def test_a_lesson_that_is_solved_in_its_cells_runs_as_it_stands(number: str) -> None:
+    handed_out = notebooks.read(PLACES.lesson(number))
+    for theirs in (handed_out, notebooks.read(PLACES.source(number).with_suffix(".ipynb"))):
+        blocks = list(blocks_of(theirs, handed_out).values())
+        assert run_order(blocks) == [item.source for item in theirs.cells if item.cell_type == "code"]
+        assert not any(block.again for block in blocks)
+        assert not changed_cells(theirs, handed_out)
 
 
 def test_a_split_answer_is_run_in_order() -> None:
