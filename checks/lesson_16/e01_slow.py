@@ -29,8 +29,8 @@ pizza.settle()
     wrong={
         "bigger": Wrong(
             _WHO + _size("db.r6g.4xlarge"),
-            "That's what the caller wanted. A bigger instance reads the whole table faster, and still reads all of it "
-            "for each lookup. Change the class back, run the cell with `pizza.incident` again, and build an index.",
+            "The caller wanted a bigger instance. But on any class, a lookup without an index reads the whole "
+            "table. Change the class back, run the cell with `pizza.incident` again, and build an index.",
             _size("db.t4g.medium") + _SLOW,
         ),
         "locked-out": Wrong(
@@ -43,7 +43,7 @@ pizza.settle()
         "still-reads-all": Wrong(
             _WHO + 'pizza.ask("create index concurrently on orders (price)")\n',
             "The statement with the most load says which column it looks for, after `where`. That's the one that "
-            "needs an index.",
+            "needs an index. If you've tried to build it, did your cell end with an error?",
             _SLOW,
         ),
     },
@@ -64,20 +64,25 @@ pizza.settle()
 def check_slow(region: RegionView, evidence: Evidence) -> Passed:
     """The lookups use an index, and nobody had to stop writing for it."""
     now = the_incident(region, 1)
-    wait = named(now, evidence, "cause_1")
+    wait = named(region, now, evidence, "cause_1")
     same_server(region, now)
     column = LOOKUPS[now.behind_it]
     plan = " ".join(str(line) for (line,) in ask(region, f"explain select * from orders where {column} = 7"))
     found = ask(region, BUILT, column)
     if "Seq Scan" in plan:
-        broken = next((name for name, valid, _ in found if not valid), "")
+        seen = f"Each lookup of {now.behind_it} still reads the whole table."
+        expected = f"An index on `orders` that finds a {column}."
+        if not found:
+            raise Mistake("still-reads-all", seen, expected)
+        name, valid, _ = found[0]
         raise Mistake(
-            "still-reads-all",
-            f"Each lookup of {now.behind_it} still reads the whole table."
-            + (f" There's an index, {broken}, but it isn't valid." if broken else ""),
-            f"An index on `orders` that finds a {column}.",
-            "If building an index is interrupted, the unfinished index stays there, and is of no use. Drop it, and "
-            "build it again.",
+            "useless-index",
+            f"{seen} There's an index, {name}, but it {'is not used' if valid else 'is not valid'}.",
+            expected,
+            "Does it have a `where`, or is it of another kind than the usual one? Drop it, and build an ordinary one."
+            if valid
+            else "If building an index fails or is interrupted, the unfinished index stays there, and is of no use. "
+            "Drop it, and build it again.",
         )
     if locked := [name for name, _, concurrently in found if not concurrently]:
         raise Mistake(

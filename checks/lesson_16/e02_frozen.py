@@ -21,8 +21,9 @@ _STOCKTAKE = 'cause_2 = "transactionid", "stocktake"\n'
         "still-there": Wrong(
             _STOCKTAKE + 'pizza.ask("""select pg_cancel_backend(pid) from pg_stat_activity\n'
             '  where application_name = \'stocktake\'""")\n',
-            "Canceling stops a statement, and this session isn't running one: it's idle, in the middle of a "
-            "transaction. Close its connection with `pg_terminate_backend`, and PostgreSQL rolls the transaction back.",
+            "Did you cancel it? That stops a statement, and this session isn't running one: close its connection "
+            "with `pg_terminate_backend`. If you did that, was it the right pid? Each time the incident begins, the "
+            "pids change: `pizza.table(WHO)` shows them.",
         ),
         "harmed": Wrong(
             _STOCKTAKE + 'pizza.ask("""select pg_terminate_backend(pid) from pg_stat_activity\n'
@@ -40,8 +41,8 @@ _STOCKTAKE = 'cause_2 = "transactionid", "stocktake"\n'
         "other-program": Wrong(
             'cause_2 = "transactionid", "till"\npizza.ask("""select pg_terminate_backend(pid) from pg_stat_activity\n'
             '  where application_name = \'till\'""")\n',
-            "The tills are the victims. The number in their `blocked_by` is the pid of the session that holds them "
-            "up. (If you've ended any other sessions, run the cell with `pizza.incident` again.)",
+            "Follow `blocked_by`, from a till to the session that nobody blocks: the numbers are pids. (If you've "
+            "ended any other sessions, run the cell with `pizza.incident` again.)",
             FROZEN,
         ),
     },
@@ -63,7 +64,7 @@ _STOCKTAKE = 'cause_2 = "transactionid", "stocktake"\n'
 def check_frozen(region: RegionView, evidence: Evidence) -> Passed:
     """The one session that held the rows is gone, and no other."""
     now = the_incident(region, 2)
-    wait = named(now, evidence, "cause_2")
+    wait = named(region, now, evidence, "cause_2")
     same_server(region, now)
     if sessions(region, now.behind_it):
         raise Mistake(

@@ -5,7 +5,6 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.course.stages.lesson_16 import PAID_LATE, TILLS
 
 from .looks import (
-    AGAIN,
     LOOK_SECONDS,
     LOOKS,
     TRANSACTION,
@@ -64,13 +63,14 @@ pizza.incident(3, seed=16, till=sell)
     wrong={
         "still-in-line": Wrong(
             _sell(TRANSACTION, _ORDER, _ADD, "    pay()"),
-            "The row with the takings is locked until the transaction ends, and there's still a customer looking for "
-            "their card in between. Move `pay()` out of the transaction.",
+            "The row with the takings is locked from the `update` until the transaction ends. Is `pay()` still in "
+            "between? Then move it out. If you have, did `pizza.deploy` say that the new version is in use?",
         ),
         "books": Wrong(
             _sell("pay()", TRANSACTION, _ORDER),
-            "Each sale has to store both, the order and the takings, in one transaction. If you've changed that, and "
-            "the books are still wrong, run the cell with `pizza.incident` again.",
+            "Each sale has to store both, the order and the takings, in one transaction. If yours does by now, an "
+            "earlier version may have left the difference: run the cell with `pizza.incident` again, and then your "
+            "answer.",
             _LINE,
         ),
         "paid-late": Wrong(
@@ -81,8 +81,9 @@ pizza.incident(3, seed=16, till=sell)
         ),
         "other-wait": Wrong(
             'cause_3 = "tuple", "till"\n',
-            "Look at the plot and its list: the largest area counts. A session waits for a `tuple` if it isn't even "
-            "next in line for the row. Some do, for a moment, but most of the load is another wait.",
+            "Look at the plot and its list: the largest area counts, and its second word is the wait. (A few "
+            "sessions may wait for a `tuple`, because they aren't even next in line for the row. That's not most of "
+            "the load.)",
         ),
         "another-instance": Wrong(
             'cause_3 = "transactionid", "till"\npizza.add("pizza-2")\n',
@@ -107,18 +108,8 @@ pizza.incident(3, seed=16, till=sell)
 def check_line(region: RegionView, evidence: Evidence) -> Passed:
     """The tills hardly wait for each other anymore, and the takings are still right."""
     now = the_incident(region, 3)
-    wait = named(now, evidence, "cause_3")
+    wait = named(region, now, evidence, "cause_3")
     same_server(region, now)
-    ((total, sold),) = ask(
-        region, "select (select sum(total) from takings)::float8, (select sum(price) from orders)::float8"
-    )
-    if total != sold:
-        raise Mistake(
-            "books",
-            f"The takings are {total or 0:,.0f}, and the orders add up to {sold:,.0f}.",
-            "The same amount, at any moment.",
-            "Change both in the same transaction. " + AGAIN,
-        )
     waiting = tills_that_wait(region)
     if waiting > CALM_TILLS:
         raise Mistake(
@@ -135,13 +126,27 @@ def check_line(region: RegionView, evidence: Evidence) -> Passed:
     )
 
 
+def books_agree(region: RegionView) -> None:
+    """Raises Mistake unless the takings are what the orders add up to."""
+    ((total, sold),) = ask(
+        region, "select (select sum(total) from takings)::float8, (select sum(price) from orders)::float8"
+    )
+    if total != sold:
+        raise Mistake(
+            "books",
+            f"The takings are {total or 0:,.0f}, and the orders add up to {sold or 0:,.0f}.",
+            "The same amount, at any moment.",
+        )
+
+
 def tills_that_wait(region: RegionView) -> float:
-    """How many tills wait for a lock, on average over a second or two."""
+    """How many tills wait for a lock, on average over a second or two. Raises Mistake if the books differ meanwhile."""
     query = (
         "select count(*) from pg_stat_activity where application_name = 'till' and wait_event_type = 'Lock'"
     )
     seen = []
     for _ in range(LOOKS):
+        books_agree(region)  # with two transactions for a sale, they differ only now and then
         seen.append(int(ask(region, query)[0][0]))
         time.sleep(LOOK_SECONDS)
     return sum(seen) / len(seen)

@@ -40,14 +40,14 @@ _INSERT = '    session.execute("insert into positions values (%s, %s, %s)", posi
     wrong={
         "still-single": Wrong(
             _save('session.execute("set synchronous_commit = off")', _EACH, _INSERT),
-            "There's still a commit for each position, and each is one more trip to the storage. Put the loop into one "
-            "transaction.",
+            "Each commit is one more trip to the storage. Put the whole loop into one transaction. If you have, did "
+            "`pizza.deploy` say that the new version is in use?",
         ),
         "lost": Wrong(
             _save(
                 TRANSACTION, '    session.execute("insert into positions values (%s, %s, %s)", positions[-1])'
             ),
-            "That's one commit, and one position. The other 99 are gone.",
+            "`save` gets a hundred positions at a time. Store all of them.",
         ),
         "unlogged": Wrong(
             'pizza.ask("alter table positions set unlogged")\n' + _save(_EACH, _INSERT),
@@ -71,25 +71,34 @@ _INSERT = '    session.execute("insert into positions values (%s, %s, %s)", posi
 def check_behind(region: RegionView, evidence: Evidence) -> Passed:
     """A commit has many positions, and none is missing."""
     now = the_incident(region, 4)
-    wait = named(now, evidence, "cause_4")
+    wait = named(region, now, evidence, "cause_4")
     same_server(region, now)
     ((kept,),) = ask(region, "select relpersistence::text from pg_class where oid = 'positions'::regclass")
     if kept != "p":
         raise Mistake(
             "unlogged", "The table `positions` is unlogged.", "A table that survives the writer's death."
         )
-    ((count, commits, numbers),) = ask(
+    ((count, different, commits, numbers),) = ask(
         region,
-        "select count(*), count(distinct commit), coalesce(max(number) - min(number) + 1, 0) from ("
+        "select count(*), count(distinct number), count(distinct commit),"
+        " coalesce(max(number) - min(number) + 1, 0) from ("
         "select number, xmin::text as commit from positions where district = 0 order by number desc limit %s) newest",
         NEWEST,
     )
-    if count != numbers or not count:
+    if different != numbers or not count:
         raise Mistake(
             "lost",
-            f"Of the newest {numbers} positions, {numbers - count} are missing.",
+            f"Of the newest {numbers} positions, {numbers - different} are missing."
+            if count
+            else "The table `positions` is empty.",
             "Every position is stored once.",
-            "`save` gets a hundred positions at a time. Store all of them.",
+        )
+    if count != different:
+        raise Mistake(
+            "twice",
+            f"The newest {count} rows hold only {different} different positions.",
+            "Every position is stored once.",
+            "Does `save` have more than one `insert`, or one loop inside another?",
         )
     if count < EACH_COMMIT * commits:
         raise Mistake(

@@ -44,13 +44,13 @@ _QUEUE = "pizza.incident(5, seed=16)\n"
     wrong={
         "other-program": Wrong(
             'cause_5 = "relation", "accountant"\n',
-            "The report has been running for hours, and the tills got along with it all that time. Nobody but the "
-            "migration has to wait for it. So who's in the tills' `blocked_by`?",
+            "The tills got along with the report for hours, and they don't block each other. Who's in their "
+            "`blocked_by`? (If you've ended any other sessions, run the cell with `pizza.incident` again.)",
         ),
         "report-lost": Wrong(
             _MIGRATION + _CANCEL.replace("cancel", "terminate").replace("migration", "accountant"),
-            "Everybody's happy but the accountant, whose report has to start over. Run the cell with `pizza.incident` "
-            "again, and end the one that can try again at no cost.",
+            "The report has to start over, after hours. Run the cell with `pizza.incident` again, and end only the "
+            "one that can try again at no cost.",
             _QUEUE,
         ),
         "no-column": Wrong(
@@ -61,9 +61,9 @@ _QUEUE = "pizza.incident(5, seed=16)\n"
         ),
         "queued-again": Wrong(
             _MIGRATION + _CANCEL + 'pizza.ask("alter table orders add column gift boolean")\n',
-            "It's the same statement as the migration's, and it blocked everybody in the same way, until the report "
-            "happened to take a break. Run the cell with `pizza.incident` again, and give up after a moment: "
-            "`lock_timeout`.",
+            "While `alter table` waits, it blocks everybody, as the migration did. Did it have a short "
+            "`lock_timeout`, set in the same session? (Each `pizza.ask` is a new one.) Run the cell with "
+            "`pizza.incident` again, and then your answer.",
             _QUEUE,
         ),
     },
@@ -81,7 +81,7 @@ _QUEUE = "pizza.incident(5, seed=16)\n"
 def check_queue(region: RegionView, evidence: Evidence) -> Passed:
     """The column is there, the report goes on, and nobody had to queue again."""
     now = the_incident(region, 5)
-    wait = named(now, evidence, "cause_5")
+    wait = named(region, now, evidence, "cause_5")
     same_server(region, now)
     if sessions(region, now.behind_it):
         raise Mistake(

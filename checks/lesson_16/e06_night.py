@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import FROZEN, nobody_harmed, same_server, the_incident
+from .looks import FROZEN, ask, nobody_harmed, same_server, the_incident
 
 
 def _night(target: str, value: str = "2s") -> str:
@@ -26,34 +26,42 @@ def _day(target: str) -> str:
     wrong={
         "woken": Wrong(
             _night("role till"),
-            "Nothing ended it. The setting has to be there for the user of the program that forgets, before the night "
-            "begins. (The tills don't need one: they never forget.)",
+            "Is the setting there for the user of the program that forgets, before the night begins? Is it as short "
+            "as 2 seconds? (The tills don't need one: they never forget.)",
             _day("role till"),
         ),
         "harmed": Wrong(
             _night("database pizza"),
-            "Now everybody is cut off after 2 seconds, including the two programs that are only reading. Take that "
-            "back with `alter database pizza reset idle_in_transaction_session_timeout`, and set it for one user.",
+            "Does the setting apply to others, too? If you've set it for the database, take that back with `alter "
+            "database pizza reset idle_in_transaction_session_timeout`; for another user, it's `alter role NAME "
+            "reset all`. Then run your answer again.",
             _day("database pizza"),
         ),
         "no-night": Wrong(
             "pizza.ask(\"alter role stocktake set idle_in_transaction_session_timeout = '2s'\")\n" + FROZEN,
-            "`pizza.incident` resets everybody's settings. `pizza.night` keeps yours, and watches what happens.",
+            "Run your whole answer cell, down to `pizza.night`, and no `pizza.incident` after it: that resets the "
+            "users' settings.",
         ),
     },
 )
 def check_night(region: RegionView, _evidence: Evidence) -> Passed:
     """The forgotten transaction was ended by PostgreSQL, and nobody else's."""
-    now = the_incident(region, 2)
-    same_server(region, now)
-    if now.ended_by is None:
+    if not ask(region, "select 1 from incidents where ended_by is not null"):
         raise Mistake(
             "no-night",
             "The night hasn't begun.",
             "A night that you sleep through: `pizza.night(seed=16)`.",
-            "Run your whole answer cell, including its last line.",
         )
-    if "idle-in-transaction timeout" not in now.ended_by:
+    now = the_incident(region, 2)
+    same_server(region, now)
+    if now.ended_by and "transaction timeout" not in now.ended_by:
+        raise Mistake(
+            "by-hand",
+            f"The session of {now.behind_it} was ended, but not by a timeout: {now.ended_by}",
+            "PostgreSQL ends it by itself, within a few seconds.",
+            "Did you end it yourself? Tonight, you're asleep.",
+        )
+    if not now.ended_by:
         raise Mistake(
             "woken",
             f"The transaction of {now.behind_it} was still open after 10 seconds.",

@@ -1,5 +1,6 @@
 """Three questions about each incident: was the cause named, does the fix hold, and was nobody harmed?"""
 
+import re
 import time
 from dataclasses import dataclass
 from datetime import datetime
@@ -65,40 +66,74 @@ def the_incident(region: RegionView, number: int) -> Now:
             "closed",
             "None of the tills is connected.",
             "They sell while you work.",
-            "The programs run in this notebook's kernel, and end with it. " + AGAIN,
+            "Has the kernel been restarted? The programs run in it, and end with it. " + AGAIN,
         )
     return Now(number, culprit(number, seed), instances, moment(began), ended_by)
 
 
-def named(now: Now, evidence: Evidence, name: str) -> str:
+def named(region: RegionView, now: Now, evidence: Evidence, name: str) -> str:
     """First: was the cause named? Returns the wait. Raises Mistake."""
     told = need(evidence, name)
-    if not isinstance(told, list) or len(told) != 2 or "?" in told:
+    parts = told.split(",") if isinstance(told, str) else told
+    if not isinstance(parts, list) or len(parts) != 2 or "?" in parts:
         raise Mistake(
             "not-named",
             f"`{name}` is {str(told)[:80]}.",
             BOTH,
-            "`lab.load` shows the wait, and `pizza.table(WHO)` the programs.",
+            "`lab.load` shows the wait, and `pizza.table(WHO)` the programs."
+            if now.number > 1
+            else "The plot shows the wait, and the list below it the statement with the most load.",
         )
-    words = [str(word).rpartition(":")[2].strip().lower() for word in told]
-    wait, program = sorted(words, key=lambda word: word in PROGRAMS)  # in either order
-    if wait not in map(str.lower, INCIDENTS[now.number].waits):
+    seen = f"`{name}` is {' and '.join(str(part).strip()[:60] for part in parts)}."
+    words = [str(word).rpartition(":")[2].strip().lower() for word in parts]
+    waits = {each.lower(): each for each in INCIDENTS[now.number].waits}
+    wait, who = sorted(words, key=lambda word: word not in waits)  # in either order
+    if wait not in waits:
         raise Mistake(
             "other-wait",
-            f"`{name}` is {' and '.join(map(str, told))}.",
+            seen,
             "The wait that makes up most of the load.",
             "Look at the legend of the plot: the largest area counts. Use the second word, as `transactionid` in "
             "`Lock: transactionid`. If the plot is old, run its cell again.",
         )
+    program = program_of(region, int(who)) if re.fullmatch("[0-9]{1,9}", who) else _program(who)
+    if not program:
+        raise Mistake(
+            "no-such-program",
+            f"{seen} That's neither one of the pizzeria's programs nor the pid of one.",
+            f"One of these: {names(PROGRAMS)}.",
+        )
     if program != now.behind_it:
         raise Mistake(
             "other-program",
-            f"`{name}` is {' and '.join(map(str, told))}.",
+            f"{seen} That session belongs to {program}." if who.isdecimal() else seen,
             "The program that all the others wait for, or that causes the load.",
-            "Those who wait aren't the cause. With locks, `blocked_by` says whom they're waiting for. Without locks, "
-            "it's the program whose statement has the most load.",
+            "With locks, `blocked_by` says whom the others are waiting for. Without locks, it's the program whose "
+            "statement has the most load.",
         )
-    return next(each for each in INCIDENTS[now.number].waits if each.lower() == wait)
+    return waits[wait]
+
+
+def _program(word: str) -> str:
+    """The program that somebody means, who may say "the tills"; empty if there is none."""
+    meant = word.removeprefix("the ").removesuffix("s")
+    return next((each for each in PROGRAMS if each.removesuffix("s") == meant), "")
+
+
+def program_of(region: RegionView, pid: int) -> str:
+    """The program that has or had a session; empty if none. Once a session is ended, only the server's log knows it."""
+    if found := ask(region, "select application_name from pg_stat_activity where pid = %s", pid):
+        return _program(str(found[0][0]))
+    rds, writer = region._rds, {"DBInstanceIdentifier": running_writer(region, cluster_of(region, CLUSTER))}
+    files = sorted(
+        rds.describe_db_log_files(**writer)["DescribeDBLogFiles"], key=lambda file: file["LastWritten"]
+    )
+    for file in reversed(files[-2:]):  # each has an hour
+        log = rds.download_db_log_file_portion(**writer, LogFileName=file["LogFileName"])["LogFileData"]
+        if ended := re.findall(rf":(\w+)@{DATABASE}:\[{pid}\]:.*(?:administrator command|user request)", log):
+            # The migration signs in as the tables' owner.
+            return ended[-1] if ended[-1] in USERS else MIGRATION
+    return ""
 
 
 def same_server(region: RegionView, now: Now) -> None:
@@ -111,7 +146,7 @@ def same_server(region: RegionView, now: Now) -> None:
             "The instances that were there.",
             "A reader takes no writes, and none of this load moves to it by itself. Delete it: it costs money.",
         )
-    if there != now.instances:
+    if there.items() - now.instances.items():
         raise Mistake(
             "bigger",
             f"The instances are {names(f'{name} ({size})' for name, size in there.items())}.",
@@ -142,7 +177,8 @@ def nobody_harmed(region: RegionView) -> None:
             "harmed",
             f"Errors in {names(harmed)}. {who} says: {error}",
             "Nobody but the cause is disturbed.",
-            "Your cure also hit programs that had done nothing wrong. " + AGAIN,
+            "Did your cure cut them off, or does a function of yours fail now and then? Errors stay on record. "
+            + AGAIN,
         )
 
 

@@ -32,7 +32,8 @@ ID = re.compile(
     r"\b(?:[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|(?=[A-Za-z]*\d)[A-Za-z0-9]{10,}|(?<=-green-)[a-z0-9]{6})\b"
 )
 """What AWS makes up. Names that people give are shorter, or have hyphens."""
-PID = re.compile(r"((?:_backend\(|pid\w* *(?:=|in\b))\W*(?:%s\W*)?)(\d{2,})\b")
+PID = re.compile(r"((?:_backend\(|pid\w* *(?:=|in\b))\W*(?:%s\W*)?)(\d{2,})\b|(?<![\w.-])(\d{3,})(?![\w.])")
+"""A number where a pid belongs; or any other, which is one only if a table of sessions has it."""
 NUMBER = re.compile(r"\d+")
 TIME = re.compile(r"()(\d{4})-(\d\d)-(\d\d)[T ](\d\d):(\d\d)(?::(\d\d)(?:\.(\d{1,6}))?)?")
 CALL = re.compile(
@@ -90,6 +91,8 @@ class CopiedValues:
         meant = functools.cache(lambda: _ask(copied, region))
 
         def pid(found: re.Match[str]) -> str:
+            if found[3]:
+                return (self._is_pid(found[3]) and self._same(found[3], NUMBER)) or found[3]
             if same := self._same(found[2], NUMBER):
                 return found[1] + same
             return found[1] + (str(number) if isinstance(number := meant(), int) else found[2])
@@ -105,6 +108,11 @@ class CopiedValues:
         source = LABEL.sub(lambda found: _label(region, found[2]) or found[0], source)
         source = ID.sub(lambda found: self._same(found[0], ID) or found[0], source)
         return CALL.sub(call, TIME.sub(iso, PID.sub(pid, source)))
+
+    def _is_pid(self, number: str) -> bool:
+        """Whether a table of sessions that the learner has seen has this number in its first column."""
+        below_heading = (re.split(r"(?m)^ *pid\b", theirs, maxsplit=1)[1:] for theirs, _ in self._printed)
+        return any(re.search(rf"(?m)^ *{number} ", table) for found in below_heading for table in found)
 
     def _seen(self, kind: re.Pattern[str]) -> Iterator[Seen]:
         for theirs, here in reversed(self._printed):

@@ -62,6 +62,8 @@ def test_a_pid_is_that_of_the_same_program(there: int, ours: int) -> None:
         'ask("select pg_cancel_backend(%s)", {})',
         "where pid = {}",
         "where pid in ({})",
+        "victim = {}; time.sleep(300)",
+        'cause_2 = "transactionid", "{}"',
     )
     for form in forms:
         assert here(form.format(there), printed, copied=lambda _region: 1) == form.format(ours)
@@ -148,11 +150,12 @@ def by_host(_printed: str) -> str:
     return f"%%bash\npsql -h {host} -c \"{create} {who}\" -c \"insert into books (title) values ('a'), ('b'), ('c')\""
 
 
-def by_pid(program: str) -> Callable[[str], str]:
+def by_pid(program: str, named: bool = False) -> Callable[[str], str]:
     def answer(printed: str) -> str:
         found = re.search(rf"(?m)^(\d+) +{program} ", printed)
         assert found
-        return f'cause_2 = "transactionid", "stocktake"\npizza.ask("select pg_terminate_backend({found[1]})")'
+        who = found[1] if named else '"stocktake"'
+        return f'cause_2 = "transactionid", {who}\npizza.ask("select pg_terminate_backend({found[1]})")'
 
     return answer
 
@@ -180,6 +183,7 @@ LONG = pytest.mark.ci("copied pids and times", unless="aurora_lab/course/grading
         pytest.param("12.1", by_time(0), "", id="the time", marks=LONG),
         pytest.param("12.1", by_time(2), "too-late", id="a later time", marks=LONG),
         pytest.param("16.2", by_pid("stocktake"), "", id="the pid", marks=LONG),
+        pytest.param("16.2", by_pid("stocktake", named=True), "", id="the pid as the cause", marks=LONG),
         pytest.param("16.2", by_pid("refunds"), "still-there", id="another pid", marks=LONG),
     ],
 )

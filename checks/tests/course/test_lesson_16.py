@@ -1,0 +1,128 @@
+"""Lesson 16: a cause may be named as people name it, and a card says what is so."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from itertools import chain, repeat
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from aurora_lab.course.checker import Verdict, judge
+from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.places import find_places
+
+LESSON = load_lesson(find_places().check_file("16"))
+SIZE = "db.t4g.medium"
+LOG = """05:06:07 UTC:[local]:stocktake@pizza:[4711]:FATAL:  terminating connection due to administrator command
+05:06:08 UTC:[local]:chef@pizza:[4712]:ERROR:  canceling statement due to user request"""
+LIVING = {4713: "refunds"}
+
+
+@pytest.fixture(autouse=True)
+def no_pauses(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(time, "sleep", lambda _seconds: None)
+
+
+def verdict(
+    exercise: str, cause: object, *, ended_by: str | None = None, had: int = 1, **rows: Any
+) -> Verdict:
+    """The verdict in a pizzeria whose incident is over. `rows` answers the queries that have a word in them."""
+    number = 2 if exercise == "16.6" else int(exercise[-1])
+    sizes = {f"pizza-{each + 1}": SIZE for each in range(had)}
+    answers = {
+        **rows,
+        "seed": [(number, 16, sizes, 2.0, ended_by)],
+        "ended_by is not null": [] if ended_by is None else [(1,)],
+        "postmaster": [(1.0,)],
+        "complaints": [],
+        "wait_event_type": [(0,)],
+        "gift": [(1,)],
+        "queues": [(0.3,)],
+        "relpersistence": [("p",)],
+    }
+
+    def sql(_instance: str, query: str, *values: Any, **_more: Any) -> Any:
+        if "where pid" in query:
+            return [(LIVING[values[0]],)] if values[0] in LIVING else []
+        if "application_name = %s" in query:
+            return [(int(values[0] in ("till", "accountant")),)]
+        found = next(answer for word, answer in answers.items() if word in query)
+        return next(found) if isinstance(found, Iterator) else found
+
+    writer = {"DBInstanceIdentifier": "pizza-1", "IsClusterWriter": True}
+    instance = {"DBInstanceStatus": "available", "DBInstanceClass": SIZE}
+    region = SimpleNamespace(
+        cluster=lambda _name: {"Status": "available", "DBClusterMembers": [writer]},
+        instance=lambda _name: instance,
+        instances=lambda _name: {"pizza-1": instance},
+        sql=sql,
+        _rds=SimpleNamespace(
+            describe_db_log_files=lambda **_: {"DescribeDBLogFiles": [{"LogFileName": "", "LastWritten": 0}]},
+            download_db_log_file_portion=lambda **_: {"LogFileData": LOG},
+        ),
+    )
+    return judge(LESSON[exercise], region, {f"cause_{number}": cause})
+
+
+@pytest.mark.parametrize(
+    ("exercise", "cause", "mistake"),
+    [
+        ("16.2", ["transactionid", 4711], ""),
+        ("16.2", ["4711", "Lock: transactionid"], ""),
+        ("16.2", "Lock: transactionid, Stocktake", ""),
+        ("16.5", ["relation", 4712], ""),
+        ("16.2", ["transactionid", 4713], "other-program"),
+        ("16.2", ["transactionid", "the tills"], "other-program"),
+        ("16.2", ["transactionid", 471], "no-such-program"),
+        ("16.2", ["transactionid", "stocktaek"], "no-such-program"),
+        ("16.2", ["Lock", "stocktake"], "other-wait"),
+        ("16.2", "stocktake", "not-named"),
+    ],
+)
+def test_a_cause_is_named_by_its_program_or_its_pid(exercise: str, cause: object, mistake: str) -> None:
+    assert verdict(exercise, cause).name == mistake
+
+
+def test_an_instance_that_was_deleted_as_the_card_said_is_no_change_of_class() -> None:
+    assert verdict("16.2", ["transactionid", "stocktake"], had=2).passed
+
+
+@pytest.mark.parametrize(("valid", "says"), [(False, "unfinished index"), (True, "a `where`")])
+def test_an_index_that_is_there_is_not_asked_for(valid: bool, says: str) -> None:
+    found = verdict("16.1", ["CPU", "vouchers"], explain=[("Seq Scan",)], pg_index=[("mine", valid, True)])
+    assert says in found.explanation
+
+
+def test_books_that_differ_only_now_and_then_are_wrong() -> None:
+    cause = ["transactionid", "tills"]
+    assert verdict("16.3", cause, takings=[(7, 7)]).passed
+    assert verdict("16.3", cause, takings=chain([[(7, 7)]] * 5, repeat([(7, 9)]))).name == "books"
+
+
+@pytest.mark.parametrize(
+    ("counts", "seen"),
+    [
+        ((200, 100, 2, 100), "only 100 different"),
+        ((200, 200, 4, 350), "150 are missing"),
+        ((0,) * 4, "is empty"),
+    ],
+)
+def test_positions_are_lost_or_there_twice(counts: tuple[int, ...], seen: str) -> None:
+    assert seen in verdict("16.4", ["XactSync", "scooter"], district=[counts]).seen
+
+
+@pytest.mark.parametrize(
+    ("ended_by", "mistake"),
+    [
+        (None, "no-night"),
+        ("", "woken"),
+        ("terminating connection due to administrator command", "by-hand"),
+        ("terminating connection due to idle-in-transaction timeout", ""),
+        ("terminating connection due to transaction timeout", ""),
+    ],
+)
+def test_a_night_is_told_as_it_was(ended_by: str | None, mistake: str) -> None:
+    assert verdict("16.6", None, ended_by=ended_by).name == mistake
