@@ -26,7 +26,7 @@ ENGINE = "aurora-postgresql"
         ),
         "a-list": Wrong(
             'version = [item["EngineVersion"] for item in found["DBEngineVersions"]]',
-            "That's a list of all the versions on offer. Pick one of them: `[0]` is the first.",
+            "You need one version, not a list of them. Pick one: `[0]` is the first.",
         ),
         "no-version": Wrong(
             'version = "aurora-postgresql"',
@@ -55,6 +55,13 @@ def check_version(region: RegionView, evidence: Evidence) -> Passed:
     expected = f"A string: a version of {ENGINE} that the region offers."
     if isinstance(version, list):
         raise Mistake("a-list", f"`version` is a list: {str(version)[:60]}.", expected)
+    if isinstance(version, dict):
+        raise Mistake(
+            "a-dictionary",
+            f"`version` is a dictionary: {str(version)[:60]}.",
+            expected,
+            'The cell above shows where the version is: in each item, under `"EngineVersion"`.',
+        )
     if not isinstance(version, str):
         raise Mistake("a-number", f"`version` is {str(version)[:60]}, which is not a string.", expected)
     if version.strip() in offered:

@@ -84,10 +84,4 @@ def check_cluster(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "protected", f"`{CLUSTER}` has deletion protection.", "A cluster that you can remove in 00.6."
         )
-    if region.instances(CLUSTER):
-        raise Mistake(
-            "instance-too",
-            f"`{CLUSTER}` has an instance already.",
-            "A cluster with no instances yet, so you can see what that looks like.",
-        )
     return Passed(f"The cluster `{CLUSTER}` is there, with the engine {cluster['Engine']}.")

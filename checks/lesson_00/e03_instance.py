@@ -29,7 +29,7 @@ from .looks import CLUSTER, INSTANCE, instances, the_instance, without
         ),
         "one-too-many": Wrong(
             instances("first-1", "first-2"),
-            "A second instance becomes a reader. That's for lesson 05, so delete it for now.",
+            "One instance is enough for now: readers are for lesson 05. Keep `first-1`, and delete the rest.",
             without("first-2", "first-1"),
         ),
     },

@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView, SqlError
 
-from ..looks import cluster_of
+from ..looks import cluster_of, names
 from .looks import CLUSTER, LOGIN, the_instance
 
 MIN_NOTES = 3
@@ -9,6 +9,7 @@ TEXTS = ("text", "character varying")
 """`varchar` without a length is the same as `text`, and with one it still holds notes."""
 _TYPE = """select format_type(atttypid, null) from pg_attribute
   where attrelid = 'notes'::regclass and attname = 'note'"""
+_TABLES = "select tablename::text from pg_tables where schemaname = 'public'"
 
 
 def _psql(sql: str, options: str = "") -> str:
@@ -34,9 +35,9 @@ _THREE = "insert into notes values ('one'), ('two'), ('three');"
     wrong={
         "no-table": Wrong(
             _psql("begin;\ncreate table notes (note text);\n" + _THREE),
-            "Did you create it in a transaction and never commit? Then it disappeared when psql exited, just "
-            "like `lost?` above. Another possibility: with several statements in one `-c`, an error in one "
-            "undoes all of them.",
+            "Did psql print an error? With several statements in one `-c`, an error in one undoes all of them. Or "
+            "did you write `begin` and no `commit`? Then the table disappeared when psql exited, just like `lost?` "
+            "above.",
         ),
         "other-column": Wrong(
             _psql("create table notes (text text);\n" + _THREE),
@@ -45,14 +46,13 @@ _THREE = "insert into notes values ('one'), ('two'), ('three');"
         ),
         "other-type": Wrong(
             _psql("create table notes (note integer);\ninsert into notes values (1), (2), (3);"),
-            "Numbers and dates aren't much of a note. Turn the column into text: `alter table notes alter column note "
-            "type text`.",
+            "Turn the column into text: `alter table notes alter column note type text`.",
             _psql("drop table notes;"),
         ),
         "empty": Wrong(
             _psql("create table notes (note text);\nbegin;\n" + _THREE),
-            "Did you write `begin` but no `commit`? Then PostgreSQL rolled the rows back when psql exited, just "
-            "like `lost?` above.",
+            "Did psql print an error? In SQL, text goes between single quotes. Or did you write `begin` but no "
+            "`commit`? Then PostgreSQL rolled the rows back when psql exited, just like `lost?` above.",
             _psql("drop table notes;"),
         ),
         "too-few": Wrong(
@@ -84,14 +84,22 @@ def check_notes(region: RegionView, _evidence: Evidence) -> Passed:
             ) from error
         if error.sqlstate != "42P01":
             raise
+        tables = [name for (name,) in region.ask(cluster["Endpoint"], _TABLES, LOGIN)]
         raise Mistake(
             "no-table",
-            f"The database {LOGIN.database} has no table `notes`.",
+            f"The database {LOGIN.database} has no table `notes`. Its tables: {names(tables)}.",
             "A table `notes` in it.",
         ) from error
     if kind not in TEXTS:
         raise Mistake("other-type", f"The column `note` has the type {kind}.", "The type `text`.")
     notes = [row for row in rows if row[0]]
+    if len(notes) < min(len(rows), MIN_NOTES):
+        raise Mistake(
+            "blank",
+            f"Rows in `notes`: {len(rows)}. With text in the column `note`: {len(notes)}.",
+            f"At least {MIN_NOTES} notes.",
+            "Name the column when you add them: `insert into notes (note) values ('...')`.",
+        )
     if not notes:
         raise Mistake("empty", "The table `notes` is there, but it's empty.", f"At least {MIN_NOTES} notes.")
     if len(notes) < MIN_NOTES:

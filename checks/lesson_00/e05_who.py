@@ -1,8 +1,8 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need_lines
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of
-from .looks import CLUSTER, INSTANCE
+from ..looks import cluster_of, writer_of
+from .looks import CLUSTER
 
 
 @exercise(
@@ -24,7 +24,7 @@ from .looks import CLUSTER, INSTANCE
         ),
         "more-than-the-name": Wrong(
             'who = !psql -h "$WRITER" -c "select aurora_db_instance_identifier()"',
-            "The name is in there, along with the table borders that psql draws. `-At` prints just the value.",
+            "The name is in there, along with the heading that psql prints. `-At` prints just the value.",
         ),
     },
     variables=("who",),
@@ -41,19 +41,23 @@ from .looks import CLUSTER, INSTANCE
 def check_who(region: RegionView, evidence: Evidence) -> Passed:
     """What the instance calls itself."""
     cluster = cluster_of(region, CLUSTER)
-    lines = need_lines(evidence, "who")
+    match evidence.get("who"):
+        case [[str(name)]]:  # a driver's rows
+            lines = [name]
+        case _:
+            lines = need_lines(evidence, "who")
     expected = "One line: the name that the function returns."
-    if lines == [INSTANCE]:
-        return Passed(f"{INSTANCE} answered, through the writer endpoint.")
+    if lines == [writer := writer_of(cluster)]:
+        return Passed(f"{writer} answered, through the writer endpoint.")
     if lines == [CLUSTER]:
         raise Mistake("the-cluster", f"`who` is {CLUSTER}, which is the cluster.", expected)
     if lines == [cluster["Endpoint"]]:
         raise Mistake("the-host", "`who` is the host name that you connected to.", expected)
-    if INSTANCE in " ".join(lines):
+    if writer in lines and lines[0] == "aurora_db_instance_identifier":
         raise Mistake("more-than-the-name", f"`who` holds {' / '.join(lines)[:120]}.", expected)
     raise Mistake(
         "something-else",
         f"`who` holds {' / '.join(lines)[:120] or 'nothing'}.",
         expected,
-        "If it's an error, read what it says. Is the cluster there? Is its instance available?",
+        "If that's an error, read what it says. Otherwise, keep only what the function returns.",
     )

@@ -19,7 +19,8 @@ from .looks import CLUSTER, INSTANCE, instances, without
     wrong={
         "instance-left": Wrong(
             "!aws rds delete-db-cluster --db-cluster-identifier first --skip-final-snapshot",
-            "The region refused to delete a cluster that still has an instance. Delete the instance first.",
+            "The region won't delete a cluster that still has an instance. Delete the instance first. If your "
+            "answer tries to, did it end with an error?",
         ),
         "cluster-left": Wrong(
             without("first-1"),
@@ -70,6 +71,13 @@ def check_cleaning(region: RegionView, _evidence: Evidence) -> Passed:
             f"The status of `{CLUSTER}` is {cluster['Status']}.",
             "Neither the instance nor the cluster.",
         )
+    if cluster["Status"] == "deleting":
+        raise Mistake(
+            "not-gone-yet",
+            f"`{CLUSTER}` is being deleted.",
+            "It is gone.",
+            "That takes a moment. Wait, then check again.",
+        )
     left = region.instances(CLUSTER)
     if left and {item["DBInstanceStatus"] for item in left.values()} == {"deleting"}:
         raise Mistake(
@@ -85,12 +93,13 @@ def check_cleaning(region: RegionView, _evidence: Evidence) -> Passed:
             f"Still there, in `{CLUSTER}`: `{', '.join(sorted(left))}`.",
             "Neither the instance nor the cluster.",
         )
-    if cluster["Status"] == "deleting":
+    if cluster["DeletionProtection"]:
         raise Mistake(
-            "not-gone-yet",
-            f"`{CLUSTER}` is being deleted.",
-            "It is gone.",
-            "That takes a moment. Wait, then check again.",
+            "protected",
+            f"`{CLUSTER}` is still there, and has deletion protection.",
+            "Neither the instance nor the cluster.",
+            f"Turn that off first: `aws rds modify-db-cluster --db-cluster-identifier {CLUSTER} "
+            "--no-deletion-protection`.",
         )
     raise Mistake(
         "cluster-left", f"The cluster `{CLUSTER}` is still there.", "Neither the instance nor the cluster."

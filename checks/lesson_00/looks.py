@@ -12,12 +12,20 @@ def the_instance(region: RegionView) -> Document:
     """The lesson's instance, available. Raises Mistake."""
     cluster_of(region, CLUSTER)
     found = region.instances(CLUSTER)
+    if INSTANCE not in found and (other := region.instance(INSTANCE)):
+        raise Mistake(
+            "elsewhere",
+            f"`{INSTANCE}` belongs to {other.get('DBClusterIdentifier') or 'no cluster'}.",
+            f"It belongs to `{CLUSTER}`.",
+            f'An instance can\'t move. Delete it, and create it again with `DBClusterIdentifier="{CLUSTER}"` and '
+            "the engine `aurora-postgresql`.",
+        )
     if not found:
         raise Mistake(
             "no-instance",
             f"`{CLUSTER}` has no DB instance.",
             f"The DB instance `{INSTANCE}` in it.",
-            "You haven't created one yet. Did your answer cell end with an error? Read the message in it.",
+            "Run your answer to 00.3. If it ends with an error, read the message.",
         )
     if INSTANCE not in found:
         raise Mistake(
@@ -31,7 +39,9 @@ def the_instance(region: RegionView) -> Document:
             "not-available",
             f"The status of `{INSTANCE}` is {instance['DBInstanceStatus']}.",
             "It is available.",
-            "Wait for it, then check again. `aurora-lab events` in a terminal shows what has happened.",
+            "Start the cluster with `rds.start_db_cluster`, and wait for it."
+            if instance["DBInstanceStatus"] == "stopped"
+            else "Wait for it, then check again. `aurora-lab events` in a terminal shows what has happened.",
         )
     return instance
 
