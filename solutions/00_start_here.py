@@ -227,7 +227,8 @@ lab.predict("00.4", choice)
 # notes in it. A cell that starts with `%%bash` works like a terminal.
 #
 # Or use a real terminal: File > New > Terminal. It doesn't know this notebook's variables, so type `aurora-lab psql
-# first` there to reach the writer endpoint. The password is in the first cell.
+# first` there to reach the writer endpoint. The password is in the first cell. (If you hand this notebook in, your
+# commands have to be in its cell, too.)
 
 # %% exercise="00.4" language="bash"
 # ### BEGIN SOLUTION
@@ -322,6 +323,17 @@ lab.check("00.6")
 lab.progress()
 
 # %% [markdown]
+# ## Would this get the points?
+#
+# If a teacher grades your notebook, it's run again from top to bottom, in a new region. Your earlier tries won't be
+# there, and neither will anything that you did in a terminal.
+#
+# Try it now: press **Points** in the toolbar above the notebook. That saves the notebook, runs it as a grader would,
+# and tells you what each exercise would get. Your own region and your progress stay as they are.
+#
+# No such button in your editor? Save the notebook, and type `aurora-lab points 00` in a terminal.
+
+# %% [markdown]
 # ## When something goes wrong
 #
 # | what happened | what to do |
@@ -329,7 +341,7 @@ lab.progress()
 # | a cell never finishes | press the square (Interrupt) above the notebook |
 # | a name "is not defined" | Python was restarted and forgot it: `lab.resume()` brings it back. (Run `from aurora_lab import lab` first.) |
 # | you closed everything | start the lab the way you did the first time; your clusters and notebooks are still there |
-# | you want to start this lesson over | run `aurora-lab reset 00` in a terminal; your old notebook is kept next to it |
+# | you want to start this lesson over | run `aurora-lab reset 00` in a terminal; your old notebook goes to the folder `backups` |
 # | you want an empty region | `aurora-lab reset` |
 # | nothing works | `aurora-lab doctor` tells you what's missing |
 

@@ -48,6 +48,7 @@ COMMANDS = {
     "doctor": ("region.doctor", "Say what this machine has and lacks, and what to do."),
     "watch": ("learning.watching", "Check a lesson at each save, with keys for hints, solutions and more."),
     "progress": ("learning.progressing", "Show what is done of each lesson."),
+    "points": ("learning.points", "Would this get the points? Run your notebook as a grader would."),
     "review": ("learning.progressing", "Answer the questions that come back: a few at a time, two minutes."),
     "shift": (
         "learning.shifting",

@@ -15,6 +15,7 @@ COURSE = frozenset(
         "open",
         "watch",
         "progress",
+        "points",
         "review",
         "shift",
         "class",

@@ -28,6 +28,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption("--no-wrong-answers", action="store_true", help="with --prove: without them")
     group.addoption("--grade-lesson", default="", help="the lesson's number, whatever a notebook says")
     group.addoption("--grade-until", default="", help="the last exercise to grade, as 05.2")
+    group.addoption("--grade-without-solutions", action="store_true", help="never start from solutions/")
     group.addoption("--grade-report", type=Path, help="write the results to this file, as JSON")
     group.addoption("--grade-scale", type=float, help="the lab clock's scale (else 100)")
     group.addoption("--grade-runtime", default="auto", help="auto, embedded or containers")

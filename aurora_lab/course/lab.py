@@ -320,15 +320,20 @@ class Lab(Errands, MySqlErrands):
                 else f"The answer is {about['right']}."
             )
             rows.append(("Prediction", f"{lead} {about['why']}"))
-        rows.append(("Lesson", self._how_far(about["id"].partition(".")[0])))
+        rows += self._how_far(about["id"].partition(".")[0])
         return Card(Mood.PASS, passing(about["id"], about["title"]), tuple(rows), passed=True)
 
-    def _how_far(self, lesson: str) -> str:
+    def _how_far(self, lesson: str) -> list[tuple[str, str]]:
         """How much of a lesson is done, and what is next."""
         done = Progress(self._home).done()
         of_lesson = (entry for entry in read_catalog(find_places().lessons) if entry.number == lesson)
         known = tuple(name for name in self._about if name.startswith(f"{lesson}."))
-        return how_far(next(of_lesson, None) or Entry(lesson, "", 0, known, Path()), done)
+        entry = next(of_lesson, None) or Entry(lesson, "", 0, known, Path())
+        handing_in = (
+            "Handing this notebook in? Try it first as a grader would: press the Points button above it, or run "
+            f"`aurora-lab points {lesson}`."
+        )
+        return [("Lesson", how_far(entry, done)), *([] if entry.due(done) else [("", handing_in)])]
 
     def _failed(self, about: Mapping[str, Any], record: LessonRecord, verdict: Mapping[str, Any]) -> Card:
         rows = [("Seen", verdict["seen"]), ("Expected", verdict["expected"])]

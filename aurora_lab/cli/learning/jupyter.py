@@ -29,11 +29,12 @@ import psutil
 
 from aurora_lab.cli import failure
 from aurora_lab.cli.failure import CommandError
-from aurora_lab.cli.learning import home_tab
+from aurora_lab.cli.learning import page_plugins
 from aurora_lab.region.outside.environment import program_folders
 
 FIRST_PORT = 8888
 TRIES = 1000
+EXTENSIONS = ("jupyterlab", "jupyter_server_terminals", "aurora_lab.cli.learning.points_server")
 NOT_FOR_LEARNERS = {
     # Tools of developers and instructors, which come along in a development environment.
     "server": (
@@ -116,7 +117,7 @@ class Session:
         _write(config / "default_setting_overrides.json", BROWSER_SETTINGS)
         (custom / "custom.css").write_text(STYLE, encoding="utf-8")
         write_files(self.folder)
-        home_tab.install(self.folder / "data")
+        page_plugins.install(self.folder / "data")
 
     def _forget_killed(self) -> None:
         """Remove the files of servers that were killed; those of their kernels say not whose they are, and go last."""
@@ -244,7 +245,7 @@ def arguments(
 
 def shared_arguments(session: Session, notebook: str | None, *more_extensions: str) -> list[str]:
     """The settings that depend neither on the address nor on the login."""
-    extensions = dict.fromkeys(("jupyterlab", "jupyter_server_terminals", *more_extensions), True)
+    extensions = dict.fromkeys((*EXTENSIONS, *more_extensions), True)
     extensions |= dict.fromkeys(NOT_FOR_LEARNERS["server"], False)
     settings: dict[str, object] = {
         "ServerApp.root_dir": session.workspace,

@@ -93,7 +93,7 @@ def _watch(places: Places, lesson: Lesson, mine: Workspace, text: bool) -> None:
             solution=lambda exercise: solution(read_source(places.source(lesson.number)), exercise),
             keep=lambda kept: mine.keep(kept, datetime.now().astimezone()),
             say=click.echo,
-            show=_show,
+            show=show,
         )
         loop = Loop(lesson.number, tools)
         click.echo(f"Following {path}")
@@ -129,7 +129,7 @@ def _prompt(loop: Loop) -> None:
     click.echo(click.style(loop.prompt(), dim=True))
 
 
-def _show(card: Card) -> None:
+def show(card: Card) -> None:
     title, _, rest = repr(card).partition("\n")
     click.echo(click.style(title, fg=COLORS[card.mood], bold=True))
     if rest:

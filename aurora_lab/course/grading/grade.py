@@ -90,6 +90,8 @@ class Options:
     """The notebook is a solved one; the answers as handed out and every known wrong answer are tried as well."""
     wrong_answers: bool = True
     """Whether a proof tries them."""
+    solutions: bool = True
+    """Whether an answer that fails after an earlier one is tried again from the solved lesson, if there is one."""
     shared: Shared = ALONE
     """What it shares with other gradings."""
 
@@ -100,6 +102,7 @@ class Options:
         found += [f"--grade-templates={self.shared.templates}"] if self.shared.templates else []
         found += [f"--grade-forkserver={self.shared.server}"] if self.shared.server else []
         found += [f"--nbval-cell-timeout={self.cell_seconds}"] if self.cell_seconds else []
+        found += [] if self.solutions else ["--grade-without-solutions"]
         found += [f"--grade-patience={self.patience}", *(["--prove"] if self.prove else [])]
         return [*found, *(["--no-wrong-answers"] if self.prove and not self.wrong_answers else [])]
 

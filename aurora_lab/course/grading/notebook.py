@@ -235,7 +235,7 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
 
     def start_solved(self, block: Block) -> bool:
         """Go on in a new region, in the state before this block of the solved lesson. Returns whether that worked."""
-        if self._solved_starts.ends():
+        if self.config.option.grade_without_solutions or self._solved_starts.ends():
             return False
         try:
             solved = self.solved()

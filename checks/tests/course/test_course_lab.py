@@ -254,7 +254,9 @@ def test_a_pass_is_noted_and_progress_shows_it(
     monkeypatch.setenv(VARIABLE, str(tmp_path))
     assert "○ 0 of 1" in repr(notebook.lab.progress())
     notebook.variables["x"] = 3
-    assert "1 of 1 exercises solved. The lesson is done." in repr(notebook.lab.check("99.1"))
+    card = notebook.lab.check("99.1")
+    assert "1 of 1 exercises solved. The lesson is done." in repr(card)
+    assert "`aurora-lab points 99`" in card.rows[-1][1]
     assert "● 1 of 1" in repr(notebook.lab.progress())
 
 

@@ -1,4 +1,4 @@
-"""An extension of JupyterLab, which keeps the page for those who come back up to date."""
+"""An extension of JupyterLab's page: the Points button, and a home page that stays up to date."""
 
 from __future__ import annotations
 
