@@ -11,6 +11,7 @@ import ast
 import builtins
 import functools
 import re
+import textwrap
 import warnings
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -47,7 +48,8 @@ def _with_what_they_need(wanted: set[str], definitions: Mapping[str, str], known
     while waiting:
         name, is_due = waiting.pop()
         if is_due:
-            yield definitions[name]
+            # After an unsolved exercise, the solved lesson may have defined it.
+            yield f"if {name!r} not in globals():\n{textwrap.indent(definitions[name], '    ')}"
         elif name in definitions and name not in known:
             defined, read = _names(definitions[name])
             known.add(name)

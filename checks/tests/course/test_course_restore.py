@@ -195,6 +195,9 @@ def newest(found):
     exec(borrowed, defined)
     assert defined.keys() - {"__builtins__"} == {"json", "re", "math", "DOT", "newest"}
     assert defined["newest"](1).startswith("1.")
+    solved = {"DOT": "the solution's"}
+    exec(borrowed, solved)
+    assert solved["DOT"] == "the solution's"
     assert changed_cells(theirs, handed_out) == {first.source.removesuffix("\nimport math"): "00.1"}
 
 
