@@ -24,7 +24,7 @@ from aurora_lab.course.grading.items import BY_CHECKPOINT
 from aurora_lab.course.grading.many import grade_class
 from aurora_lab.course.grading.restore import changed_cells, lesson_of, night_of, restore, stored_output
 from aurora_lab.course.notebooks import Notebook, NotebookError
-from aurora_lab.course.own_words import MARK, file_name
+from aurora_lab.course.own_words import MARK, file_name, key_in, own_words
 from aurora_lab.course.places import Places, find_places
 from aurora_lab.course.plaintext import to_notebook
 from aurora_lab.course.progress import Progress
@@ -105,16 +105,13 @@ def cards_for(path: Path, places: Places, solved: Collection[str]) -> list[Card]
         return [*(_card(each, green=False, changed=()) for each in results), _sum(path, results)]
     if not (number := lesson_of(notebook, path.name)):
         raise CommandError(f"{path.name} is not the notebook of a lesson. Name one that is, or its number.")
-    handed_out = notebooks.read(places.lesson(number))
+    handed_out, copy = _handed_out(notebook, number, places)
     exercises = load_lesson(places.check_file(number)).exercises
     answered = _answered(notebook, handed_out)
     graded: dict[str, Result] = {}
     if answered:
-        # In a course with words of the learner's own, the lesson has them already.
-        key = "" if handed_out.metadata.get(MARK) else notebook.metadata.get(MARK)
-        name = file_name(number, key if isinstance(key, str) and key.replace("_", "").isalnum() else "")
         options = replace(OPTIONS, lesson=number, until=answered[-1])
-        graded = {each.exercise: each for each in _grade(path, notebook, name, options)}
+        graded = {each.exercise: each for each in _grade(path, notebook, copy, options)}
     green, changed = {*solved, *_shown_as_passed(notebook)}, changed_cells(notebook, handed_out)
     cards, above = [], []
     for name, exercise in exercises.items():
@@ -132,6 +129,20 @@ def _read(path: Path) -> Notebook:
     if path.suffix == ".py":
         return to_notebook(path.read_text(encoding="utf-8-sig", errors="replace"))
     return notebooks.read(path)
+
+
+def _handed_out(notebook: Notebook, number: str, places: Places) -> tuple[Notebook, str]:
+    """The lesson as this learner got it, and the name that tells a grader so. Raises CourseError, NotebookError."""
+    lesson = notebooks.read(places.lesson(number))
+    name = file_name(number, str(notebook.metadata.get(MARK)))
+    key = key_in(Path(name))
+    # A course with words of the learner's own has them in its lessons already.
+    if key is None or key != notebook.metadata.get(MARK) or lesson.metadata.get(MARK):
+        return lesson, file_name(number, "")
+    change = own_words(places.checks, number, key)
+    for cell in lesson.cells:
+        cell.source = change(cell.source)
+    return lesson, name
 
 
 def _answered(notebook: Notebook, handed_out: Notebook) -> list[str]:

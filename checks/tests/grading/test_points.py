@@ -188,7 +188,7 @@ def test_a_lesson_with_words_of_ones_own_is_tried_with_them(learner: Learner, co
 rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="{name}")"""
     path = learner.saves({"answer-05-1": answer}, lesson=own.lesson("05"))
     cards = learner.cards(str(path), **{VARIABLE: str((own if course == "own" else PLACES).root)})
-    assert cards["05.1"].startswith("✓"), cards
+    assert "".join(card[0] for card in cards.values()) == f"✓{'○' * (len(cards) - 2)}•", cards
 
 
 @pytest.mark.parametrize(
