@@ -10,8 +10,7 @@
 #       - say how many storage nodes can fail before a commit has to wait, and before a read does
 #       - read SCL, PGCL, VCL and VDL, and calculate each from the one before
 #       - explain why there are six copies, why a commit needs four, and why repairs are quick
-#       - explain why six copies of the log are less work than writing pages
-#     when_late: Skip 04.6. Nothing else needs it. 04.3 and 04.9 are extra, beyond the 60 minutes.
+#     when_late: Skip 04.6. Nothing else needs it. 04.3, 04.8 and 04.9 are extra, beyond the 60 minutes.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -68,7 +67,7 @@ os.environ.update(WRITER=cluster["Endpoint"], READER=cluster["ReaderEndpoint"])
 os.environ["READ"] = """select aurora_db_instance_identifier() as asked, number, at
   from measurements where number = 1"""
 INSERT = """insert into measurements values (%s)
-  on conflict (number) do update set at = clock_timestamp()"""
+  on conflict (number) do update set at = now()"""
 ask, mend = weather.ask, partial(lab.mend, os.environ["WRITER"])
 Commit = partial(lab.later, os.environ["WRITER"], INSERT)
 
@@ -179,14 +178,12 @@ mend()
 # %% [markdown]
 # ## 3 · How far along is each node?
 #
-# Every log record has a number, its **LSN** (log sequence number), handed out in order by the single writer [2.20].
-# With each answer, a node reports how far its log goes without a gap: its **SCL** (segment complete LSN) [2.22]. The
-# six copies are a protection group. From their SCLs, the writer computes the group's **PGCL** (protection group
-# complete LSN): the point that at least four nodes have reached [2.23].
+# The writer numbers its log records in order. That number is the **LSN**, the log sequence number [2.20].
 #
-# PostgreSQL writes an LSN as `0/E72760`. Subtracting `'0/0'` turns it into a plain number of bytes.
+# Whenever a node answers, it says: "I have everything up to this LSN." That's the node's **SCL**, its segment complete
+# LSN [2.22]. A node that hangs gets nothing new, so its SCL stays behind.
 #
-# The next cell pauses three nodes, one after another, and sends a measurement after each.
+# Let's watch that. The next cell pauses three nodes, one after another, and sends a measurement after each.
 
 # %%
 for number, node in ((11, "c1"), (12, "c2"), (13, "b1")):
@@ -198,9 +195,9 @@ os.environ["NODES"] = """select storage_node, state, (scl - '0/0')::bigint as sc
 # !psql -h "$WRITER" -c "$NODES"
 
 # %% [markdown]
-# Here, an LSN is a byte position in PostgreSQL's log, so the numbers are large. Only their order matters.
+# The numbers are large because an LSN here is a byte position in PostgreSQL's log. Only their order matters.
 #
-# **Predict.** Which SCL is now the PGCL?
+# **Predict.** The nodes don't agree, but the writer needs one number: how far is the log safe? Whose SCL is that?
 #
 # - **a** `c1`'s, the lowest: all six have that much
 # - **b** the highest: at least one node has it
@@ -216,11 +213,11 @@ lab.predict("04.4", choice)
 # %% [markdown]
 # ### 04.4 Compute it
 #
-# (Looking for 04.3? It's an extra, near the end.)
+# The log is safe as far as **at least four** nodes have it. The six nodes are called a protection group, so that position
+# is the **PGCL**, the protection group complete LSN [2.23].
 #
-# Write the function: given six SCLs, return the highest position that **at least four** nodes have reached. The cell
-# applies it to the nodes' current SCLs and to three other sets (`SETS`), and asks the database for its own answer. Run
-# the check while measurement 13 is still waiting.
+# Write the function that finds it among six SCLs. The cell tries it on the real nodes and on `SETS`, and asks the
+# database for its own answer. (Looking for 04.3? It's an extra, near the end.)
 
 # %%
 SETS = [
@@ -260,9 +257,9 @@ waiting.look()
 # %% [markdown]
 # ## 4 · Many groups, one volume
 #
-# A volume is divided into segments of 10 GB. The six copies of a segment are a **protection group**; a large volume has
-# thousands [1.6]. Each record goes to one group, and each group has its own PGCL. So how much of the *whole* log
-# is complete? That's the **VCL**, the Volume Complete LSN [2.24].
+# One protection group holds 10 GB, and a large volume has thousands of them [1.6]. Each record goes to just one group,
+# and each group has its own PGCL. So how far is the *whole* log safe, without a gap? That's the **VCL**, the volume
+# complete LSN [2.24].
 #
 # | record | 101 | 102 | 103 | 104 | 105 | 106 |
 # |---|---|---|---|---|---|---|
@@ -287,14 +284,17 @@ lab.predict("04.5", choice)
 # %% [markdown]
 # ### 04.5 Find two mistakes
 #
-# A colleague wrote two functions, `vcl` and `vdl`. Both are wrong. Here's what they should return:
+# There's one last step. Some changes take several records, and half of such a change is useless. So the writer marks the
+# last record of each change as a **consistency point** [2.26]. After a crash, the log is kept up to the last such point
+# that's safe. That's the **VDL**, the volume durable LSN [2.28].
+
+# %% [markdown]
+# A colleague wrote a function for each. Both are wrong. Fix them:
 #
-# - VCL: the highest LSN up to which **every** record is covered by the PGCL of its own group [2.24].
-# - **VDL**, the Volume Durable LSN: the highest CPL that isn't above the VCL [2.28]. A **CPL**, or Consistency Point
-#   LSN, marks a record after which a recovery may cut off the log [2.26].
-#
-# Fix the functions. `issued` has the records in order, as (LSN, group), `pgcls` has each group's PGCL, and `complete`
-# is the VCL. If there's no such CPL, the VDL is 0.
+# - `vcl(issued, pgcls)`: go through the records in `issued`, each an (LSN, group). The first one above its group's PGCL
+#   is a gap: return the LSN before it. If there's no gap, return the last LSN.
+# - `vdl(cpls, complete)`: return the highest of the consistency points `cpls` that isn't above the VCL, `complete`. If
+#   there's none, return 0.
 
 # %%
 CASES = [  # the records above; an idle group; a group that is far behind
@@ -302,7 +302,7 @@ CASES = [  # the records above; an idle group; a group that is far behind
     ([(7, "A"), (8, "A"), (9, "A")], {"A": 9, "B": 3}),  # all of B has been safe since 3
     ([(1, "A"), (2, "B"), (3, "A"), (4, "A")], {"A": 4, "B": 0}),
 ]
-CUTS = [([900, 1000, 1100], 1007), ([20, 30], 30), ([5], 4)]  # CPLs, and the VCL
+CUTS = [([900, 1000, 1100], 1007), ([20, 30], 30), ([5], 4)]  # points, and the VCL
 
 
 # %% exercise="04.5"
@@ -375,6 +375,7 @@ lab.predict("04.6", choice)
 # %% exercise="04.6"
 CANDIDATES = [(3, 2, 2), (3, 3, 1), (6, 4, 2), (6, 4, 3), (6, 4, 4), (6, 5, 2)]  # V, Vw, Vr
 CANDIDATES += [(9, 5, 5), (9, 6, 4), (9, 7, 3), (12, 6, 7)]
+kept = ...
 
 
 def good(v, vw, vr): ...
@@ -416,7 +417,7 @@ lab.predict("04.7", choice)
 # %% [markdown]
 # Until it's rebuilt, you're a copy short. How long does that last? You'll measure it. And would it matter if it took
 # longer? There's a model for that. It assumes copies that fail once a year, an AZ that's out for 6 hours, and a repair
-# at the paper's pace: 10 s for 10 GB [2.3].
+# at the paper's pace: 10 s for 10 GB [2.3]. Run the next two cells, and look at the plot; you can skip their code.
 
 # %%
 import matplotlib.pyplot as plt
@@ -480,7 +481,10 @@ lab.check("04.7")
 # a tenth of the repair time is a tenth of the risk. With two of three left, one loss is enough. That's why Aurora has
 # six copies, and small segments that are quickly rebuilt [2.3].
 #
-# ## 7 · Isn't that six times the work?
+# That's the lesson. Three exercises are left for when you have time; if you don't, go on to "Clean up".
+
+# %% [markdown]
+# ## If you have time: isn't that six times the work?
 #
 # MySQL on ordinary disks writes its log **and its pages**. Aurora sends only the log, to six nodes, and never writes a
 # page [2.32].
@@ -549,8 +553,6 @@ lab.check("04.8")
 # %% [markdown]
 # The paper gives 35, 7.7 and 46 [2.2]. (7.4 / 0.95 is 7.79; the paper prints 7.7.) Why so few I/Os? Log records are
 # small, and many of them share an I/O. A page is written whole, no matter how little of it changed.
-#
-# That's the lesson. Two exercises are left for when you have time; if you don't, go on to "Clean up".
 
 # %% [markdown]
 # ## If you have time: a slow node

@@ -24,23 +24,25 @@ _NO_FIRST = "mend()\n" + psql("delete from measurements where number = 1")
     wrong={
         "sent-before": Wrong(
             _FIRST + AZ_OUT,
-            "All six nodes were up when you sent it. Send measurement 1 again now that the AZ is out.",
+            "All six nodes were up when you sent it. Take the AZ out first, and then send measurement 1 again.",
             _NO_FIRST,
         ),
         "one-node": Wrong(
             'lab.fault("storage-node", "c1")\n' + _FIRST,
-            "One node is half an AZ. The fault `az` takes out both, along with any instances there.",
+            "One node is half an AZ. Run `mend()`, take out the whole AZ with the fault `az`, and send measurement 1 "
+            "again.",
             _NO_FIRST,
         ),
         "other-az": Wrong(
             'lab.fault("az", "us-west-2b")\n' + _FIRST,
-            "That AZ has an instance in it. `mend()` brings everything back; then take out `us-west-2c`, which has "
-            "only storage nodes.",
+            "`mend()` brings everything back. Then take out `us-west-2c`, the AZ that has only storage nodes, and send "
+            "measurement 1 again.",
             _NO_FIRST,
         ),
         "back-already": Wrong(
             AZ_OUT + _FIRST + 'lab.fault("az", "us-west-2c", "undo")\n',
-            "You cleaned up too early. Take the AZ out again, and send measurement 1 again.",
+            "Your measurement was right, but 04.2 begins with the AZ still out. If you haven't done that one yet, take "
+            "the AZ out again.",
             _NO_FIRST,
         ),
     },

@@ -3,7 +3,7 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.quorum import AURORA
 
 from ..looks import available, cluster_of, names
-from .looks import AZ_OUT, CLUSTER, moment_at, moments, psql, stored
+from .looks import AZ_OUT, CLUSTER, Moment, moment_at, moments, psql, stored
 
 _KILL, _BACK = 'lab.fault("storage-node", "a2")\n', 'lab.fault("storage-node", "a2", "undo")\n'
 _SECOND = "second = Commit(2)\nsecond.look(1)\n"
@@ -37,8 +37,8 @@ _NO_SECOND = "mend()\nsecond.look(10)\n" + psql("delete from measurements where 
         ),
         "nobody-read": Wrong(
             _KILL + _SECOND + _BACK + "second.look(10)\n" + _READ,
-            "Reads work when everything is fine: no news there. Kill `a2` again, send measurement 2, and read before "
-            "you bring the node back.",
+            "Only a read during the wait shows anything. With the AZ out, kill `a2` again, send measurement 2, and "
+            "read through both `$WRITER` and `$READER` before you bring the node back.",
             _NO_SECOND,
         ),
         "the-whole-az": Wrong(
@@ -47,10 +47,16 @@ _NO_SECOND = "mend()\nsecond.look(10)\n" + psql("delete from measurements where 
             "AZ that's out. Take the AZ out again, and repeat this with `a2`.",
             _NO_SECOND,
         ),
+        "mended": Wrong(
+            _KILL + _SECOND + _READ + "mend()\nsecond.look(10)\n",
+            "That repairs everything at once, so you can't tell whether one node was enough. Take the AZ out again, "
+            'and repeat the steps. This time, end with `lab.fault("storage-node", "a2", "undo")`.',
+            _NO_SECOND,
+        ),
         "still-waits": Wrong(
             _KILL + _SECOND + _READ,
-            "Three copies aren't enough, so measurement 2 would wait forever. Bring one storage node back. `a2` can "
-            "come back; `c1` and `c2` are in an AZ that's out.",
+            'With fewer than four copies, a commit waits forever. Bring back a node with `"undo"`. Choose one whose AZ '
+            "is up: a node can't come back while its AZ is out.",
             _NO_SECOND,
         ),
     },
@@ -81,7 +87,7 @@ def check_one_more(region: RegionView, _evidence: Evidence) -> Passed:
             "not-sent",
             "Measurement 2 isn't stored, although nothing is stopping it.",
             "Measurement 2, sent while only three storage nodes are up.",
-            "First kill `a2`, then run `second = Commit(2)`.",
+            "With the AZ out, kill `a2`, then run `second = Commit(2)`. If you did, what does `second.look()` say?",
         )
     there = AURORA.copies - len(moment_at(found, sent).down)
     if AURORA.can_write(there):
@@ -104,10 +110,24 @@ def check_one_more(region: RegionView, _evidence: Evidence) -> Passed:
             f"While measurement 2 waited, nobody connected to the {silent} endpoint.",
             "A query to both endpoints while it waits.",
         )
-    if back.message.startswith("AZ"):
-        raise Mistake("the-whole-az", f"What came back first: {back.message}", "One storage node.")
+    place = found.index(back)
+    returned = found[place - 1].down - back.down
+    if _all_zones(found[max(place - 2, 0) : place + 3]):
+        raise Mistake(
+            "mended",
+            "All three AZs were repaired in one go, as `mend()` does it.",
+            "One storage node comes back.",
+        )
+    if back.message.startswith("AZ") and len(returned) > 1:
+        raise Mistake("the-whole-az", f"A whole AZ came back, with {names(returned)}.", "One storage node.")
     readers = sorted({item.instance for items in asked.values() for item in items})
     return Passed(
         f"Measurement 2 was sent to {there} nodes, and waited {(back.at - sent).total_seconds():.1f} s for a "
         f"fourth. In the meantime, {names(readers)} answered."
     )
+
+
+def _all_zones(around: list[Moment]) -> bool:
+    """Whether the moment in the middle of these five is one of three that bring back each AZ in turn."""
+    zones = "".join(each.message[-10] if each.message.endswith(" is back.") else "-" for each in around)
+    return "abc" in zones

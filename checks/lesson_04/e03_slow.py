@@ -1,5 +1,5 @@
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import datetime, timedelta
 
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
@@ -8,6 +8,8 @@ from ..looks import available, cluster_of, names
 from .looks import CLUSTER, SLOW, Moment, down_now, moments, psql, rows
 
 SERIES = ("well", "one_slow", "no_spare")
+BRIEF = timedelta(seconds=1)
+"""The rows of a run that nothing held up are spread over three times as long."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,20 +60,25 @@ _NO_RUNS = "mend()\n" + psql("truncate pace")
         ),
         "nothing-slow": Wrong(
             _WELL + 'one_slow = pace("one_slow", 1)\n' + _TWO + _THIN + "mend()\n",
-            "In that run, `b1` answered like all the others, so you learn nothing about a slow node. Put the run "
-            'inside `with slow("b1"):`, indented.',
+            'In that run, `b1` answered like all the others. Is it inside `with slow("b1"):`, indented, and does '
+            "`pace` get this name there? The check sees the last run of each name, from earlier tries too.",
             _NO_RUNS,
         ),
         "still-a-spare": Wrong(
             _WELL + _ONE + _PAUSE.format("c1") + _THIN + "mend()\n",
-            "There were four fast nodes besides `b1`, and four are enough. Pause both `c1` and `c2` for the third "
-            "run.",
+            "At least four nodes were fast, and four are enough. Pause both `c1` and `c2` before the third run, and "
+            "call `mend()` only after it.",
+            _NO_RUNS,
+        ),
+        "no-spare-yet": Wrong(
+            _WELL + _TWO + _ONE + _THIN + "mend()\n",
+            "Then the second run shows the same as the third. Run `mend()`, and pause `c1` and `c2` only after "
+            "`one_slow`.",
             _NO_RUNS,
         ),
         "left-hanging": Wrong(
             _WELL + _ONE + _TWO + _THIN,
-            "The runs are done, but two nodes are still hanging: one more failure, and every commit waits. `mend()` "
-            "brings them back.",
+            "The runs are done, but the volume has little or nothing to spare. `mend()` brings all nodes back.",
             _NO_RUNS,
         ),
     },
@@ -105,16 +112,23 @@ def check_slow(region: RegionView, _evidence: Evidence) -> Passed:
             "not-well",
             f"During `well`, these nodes were down: {names(frozenset().union(*states['well']))}.",
             "All six nodes, for the first run.",
-            "Run `mend()`, then the first run again.",
+            "Did an earlier try leave them down, or does a later run have the name `well`, too? Begin your cell with "
+            "`mend()`, and give each run its own name.",
         )
     for name in SERIES[1:]:
-        if not any(SLOW in down for down in states[name]):
+        if not was_slow(found, runs[name].since, runs[name].until):
             raise Mistake(
                 "nothing-slow",
                 f"During `{name}`, {SLOW} never hung.",
                 f"That run inside `with slow({SLOW!r}):`.",
             )
-    if not all(len(down - {SLOW}) == 2 for down in states["no_spare"]):
+    if all(len(down - {SLOW}) >= 2 for down in states["one_slow"]):
+        raise Mistake(
+            "no-spare-yet",
+            f"During `one_slow`, {names(states['one_slow'][0] - {SLOW})} were down, too.",
+            f"Only {SLOW} is slow in the second run.",
+        )
+    if not all(len(down - {SLOW}) >= 2 for down in states["no_spare"]):
         fewest = min(len(down - {SLOW}) for down in states["no_spare"])
         raise Mistake(
             "still-a-spare",
@@ -129,6 +143,21 @@ def check_slow(region: RegionView, _evidence: Evidence) -> Passed:
         for name, run in ((name, runs[name]) for name in SERIES)
     ]
     return Passed(f"{'; '.join(told)}.")
+
+
+def was_slow(found: list[Moment], since: datetime, until: datetime) -> bool:
+    """Whether the slow node hung during a run, whose first and last rows were written at these times.
+
+    A row has the time before its commit. On a busy machine, all rows of a run may come from one of the moments in which
+    the node runs, and the last commit waits for the rest of the time.
+    """
+    touched = during(found, since, until)
+    if any(SLOW in moment.down for moment in touched):
+        return True
+    place = found.index(touched[0])
+    around = [moment.message for moment in found[place : place + 2]]
+    between = [f"Storage node {SLOW} has been brought back.", f"Storage node {SLOW} has been paused."]
+    return until - since < BRIEF and around == between
 
 
 def during(found: list[Moment], since: datetime, until: datetime) -> list[Moment]:

@@ -40,8 +40,8 @@ others = [pgcl(each) for each in SETS]
         ),
         "only-three": Wrong(
             _pgcl("sorted(scls)[3]"),
-            "Counted from the small end, the fourth is the third-largest: only three nodes have come that far. Count "
-            "from the large end.",
+            "That's the third-largest: only three nodes have come that far. Take the fourth from the large end, and "
+            "remember that Python counts from 0.",
         ),
     },
     variables=("mine", "others"),
@@ -60,11 +60,8 @@ def check_pgcl(region: RegionView, evidence: Evidence) -> Passed:
     """The function applied to four sets of SCLs, one of them that of the nodes as they are."""
     available(cluster_of(region, CLUSTER))
     mine, others = number(evidence, "mine"), numbers(evidence, "others")
-    seen = (
-        f"For {SETS[1]}, the function returns {others[1]:g}."
-        if len(others) == len(SETS)
-        else f"`others` is {others}."
-    )
+    off = [(scls, got) for scls, got in zip(SETS, others, strict=False) if got != quorum.pgcl(scls)]
+    seen = "For {}, the function returns {:g}.".format(*off[0]) if off else f"`others` is {others}."
     rules = {
         "the-lowest": min,
         "the-highest": max,
@@ -85,7 +82,7 @@ def check_pgcl(region: RegionView, evidence: Evidence) -> Passed:
             "not-paused",
             f"Nodes that are down: {names(down_now(region))}.",
             f"{names(PAUSED)} are paused.",
-            "Run the cell that pauses them, then yours, then the check.",
+            "Your function is right. Run `mend()`, then the cell that pauses them, then yours, then the check.",
         )
     nodes = dict(rows(region, "select storage_node, (scl - '0/0')::bigint from aurora_lab_storage_nodes()"))
     right = quorum.pgcl(nodes.values())

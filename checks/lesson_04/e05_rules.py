@@ -34,7 +34,7 @@ _APPLY = "\nvcls, vdls = [vcl(*case) for case in CASES], [vdl(*case) for case in
         "Start with VCL, and work through the third case on paper: A has all of its records, B has none of its own. "
         "What's the last record before the first gap?",
         "Go through `issued` in order. At the first record whose LSN is above `pgcls[group]`, the log is complete up "
-        "to the LSN before it. For VDL, drop the CPLs above `complete` before you take the largest.",
+        "to the LSN before it. For VDL, drop the points above `complete` before you take the largest.",
         "Nearly all of it:\n"
         "for lsn, group in issued:\n"
         "    if lsn > pgcls[group]:\n"
@@ -45,7 +45,7 @@ _APPLY = "\nvcls, vdls = [vcl(*case) for case in CASES], [vdl(*case) for case in
     wrong={
         "the-minimum": Wrong(
             "def vcl(issued, pgcls):\n    return min(pgcls.values())\n" + _VDL + _APPLY,
-            "That's the mistake from the original script. In the first case, record 104 is safe, and so is "
+            "That's the lowest PGCL, as your colleague has it. In the first case, record 104 is safe, and so is "
             "everything below it. In the second, a group with nothing to do holds back the whole volume.",
         ),
         "the-maximum": Wrong(
@@ -55,16 +55,16 @@ _APPLY = "\nvcls, vdls = [vcl(*case) for case in CASES], [vdl(*case) for case in
         ),
         "one-too-far": Wrong(
             _VCL.replace("lsn - 1", "lsn") + _VDL + _APPLY,
-            "You're returning the first record that *isn't* covered. The log is complete up to the LSN before it.",
+            "That's the first record that *isn't* covered. The log is complete up to the LSN before it.",
         ),
         "above-the-vcl": Wrong(
             _VCL + "def vdl(cpls, complete):\n    return max(cpls)\n" + _APPLY,
             "1100 is above 1007: the log in between isn't complete, and a commit there could still be lost. Use only "
-            "CPLs up to the VCL.",
+            "consistency points up to the VCL.",
         ),
         "strictly-below": Wrong(
             _VCL + _VDL.replace("<=", "<") + _APPLY,
-            "The VCL is inclusive: a CPL exactly at the VCL counts. Compare with `<=`.",
+            "The VCL is inclusive: a consistency point exactly at the VCL counts. Do you compare with `<=`?",
         ),
     },
     variables=("vcls", "vdls"),
@@ -102,7 +102,9 @@ def check_rules(_region: RegionView, evidence: Evidence) -> Passed:
     if vdls == [max((cpl for cpl in cpls if cpl < complete), default=0) for cpls, complete in CUTS]:
         raise Mistake("strictly-below", seen, expected)
     if vdls != [quorum.vdl(cpls, complete) for cpls, complete in CUTS]:
-        raise Mistake("other-vdl", seen, expected, "The highest CPL up to the VCL, or 0 if there is none.")
+        raise Mistake(
+            "other-vdl", seen, expected, "The highest consistency point up to the VCL, or 0 if there is none."
+        )
     return Passed(f"VCL: {_plain(vcls)}; VDL: {_plain(vdls)}.")
 
 

@@ -75,11 +75,13 @@ kept = [each for each in CANDIDATES if good(*each)]
         ),
         "an-az-has-two": Wrong(
             _good("vr + vw > v and vw > v / 2 and v - 2 >= vw and left - 1 >= vr"),
-            "With six copies, an AZ has two of them. With nine, it has three.",
+            "(9, 7, 3) can't write with an AZ down. With six copies, an AZ has two of them, but with nine, it has "
+            "three. Do you subtract a third?",
         ),
         "more-than-enough": Wrong(
             _good("vr + vw > v and vw > v / 2 and left > vw and left - 1 >= vr"),
-            "Exactly enough is enough: with four left, a write that needs four can go on. Rules 3 and 4 need `>=`.",
+            "Exactly enough is enough: with four left, a write that needs four can go on. Do rules 3 and 4 "
+            "use `>=`?",
         ),
     },
     variables=("kept",),
@@ -99,12 +101,12 @@ def check_candidates(_region: RegionView, evidence: Evidence) -> Passed:
     """What the learner's rule keeps; each rule left out keeps something else."""
     try:
         kept = {(int(v), int(vw), int(vr)) for v, vw, vr in need(evidence, "kept")}
-    except (TypeError, ValueError):
+    except (TypeError, ValueError, OverflowError):
         raise Mistake(
             "not-candidates",
             "`kept` isn't a list of candidates.",
             "Some of CANDIDATES.",
-            "Does `good` return True or False?",
+            "Leave the last lines as they were: `kept = [each for each in CANDIDATES if good(*each)]`.",
         ) from None
     seen = f"Kept: {', '.join(map(str, sorted(kept))) or 'none'}."
     right = _kept()
@@ -122,12 +124,16 @@ def check_candidates(_region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake("an-az-has-two", seen, "The candidates that follow all four rules.")
     if kept in (_kept(2, _MORE[0]), _kept(3, _MORE[1])):
         raise Mistake("more-than-enough", seen, "The candidates that follow all four rules.")
-    raise Mistake(
-        "other-candidates",
-        seen,
-        "The candidates that follow all four rules.",
-        "Try the function by hand: `good(6, 4, 3)` follows all four, and `good(3, 2, 2)` only three of them.",
-    )
+    if not kept:
+        why = "Does `good` have a `return`? Try it by hand: `good(6, 4, 3)` follows all four rules."
+    elif extra := sorted((kept - right) & set(CANDIDATES)):
+        broken = next(number for number, rule in enumerate(_RULES, 1) if not rule(*extra[0]))
+        why = f"{extra[0]} breaks rule {broken}. Why does `good{extra[0]}` let it through?"
+    elif dropped := sorted(right - kept):
+        why = f"{dropped[0]} follows all four rules. Which comparison in `good{dropped[0]}` is false?"
+    else:
+        why = "Some of these aren't among the `CANDIDATES`. Leave that list as it was."
+    raise Mistake("other-candidates", seen, "The candidates that follow all four rules.", why)
 
 
 def _kept(left_out: int | None = None, *instead: _Rule) -> set[tuple[int, int, int]]:

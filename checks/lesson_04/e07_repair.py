@@ -41,8 +41,8 @@ while (seconds := repair_time("b1")) is None:
         ),
         "other-time": Wrong(
             _DESTROY + "seconds, segment = seconds + 10, 10\n",
-            "That's not what the event log says. 10 s is the paper's figure for 10 GB; here, the disks are different "
-            "and there's less data. Store what `repair_time` returns.",
+            "Store what `repair_time(\"b1\")` returns, without rounding it. It won't be the paper's 10 s: here, the "
+            "disks are different, and there's less data.",
         ),
         "the-largest": Wrong(
             'seconds = repair_time("b1")\nsegment = max(sizes)\n',
@@ -88,9 +88,11 @@ def check_repair(region: RegionView, evidence: Evidence) -> Passed:
             "once more.",
         )
     seconds, segment = number(evidence, "seconds"), number(evidence, "segment")
-    # On a loaded machine a repair may be done twice; the learner has seen one of them.
+    # A second try destroys the copy again, and on a loaded machine a repair may be done twice: any of them counts.
+    repairs = [at for at, text in events if "has been rebuilt from" in text and at > destroyed[0]]
     took = min(
-        ((at - destroyed[-1]).total_seconds() for at, _ in rebuilt), key=lambda each: abs(each - seconds)
+        ((at - max(lost for lost in destroyed if lost < at)).total_seconds() for at in repairs),
+        key=lambda each: abs(each - seconds),
     )
     if abs(seconds - took) > 0.1:
         raise Mistake(

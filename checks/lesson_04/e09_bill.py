@@ -60,7 +60,7 @@ def check_bill(region: RegionView, evidence: Evidence) -> Passed:
     """What was loaded is what the metric has grown by; and one copy is what is paid."""
     dollars = number(evidence, "dollars")
     for name, times in {"six-times": AURORA.copies, "three-times": 3}.items():
-        if dollars == times * DOLLARS:
+        if abs(dollars - times * DOLLARS) <= 0.005:
             raise Mistake(name, f"`dollars` is {dollars:g}.", "What 100 GB costs per month.")
     if abs(dollars - DOLLARS) > 0.005:
         raise Mistake(
@@ -86,14 +86,16 @@ def check_bill(region: RegionView, evidence: Evidence) -> Passed:
             "too-early",
             f"The metric says {before:g} MB before and {after:g} MB after, and the data takes {size:.1f} MB.",
             "It has grown.",
-            "CloudWatch lags behind. Wait, and ask again with `after = used()`.",
+            "CloudWatch lags behind. Wait, and ask again with `after = used()`. If it stays like this, did you store "
+            "`before` after the load? Then run all three steps again.",
         )
     if after - before > 2 * size:
         raise Mistake(
             "more-than-that",
             f"The metric grew by {after - before:.1f} MB, and the data takes {size:.1f} MB.",
             "It grows by as much as you load.",
-            "Was anything else written in the meantime? Wait a minute, and run the cell again.",
+            "Are both in MB, as `used()` returns them? Was `before` from an earlier try, or an earlier load still on "
+            "its way? Wait a few seconds, and run the whole cell again.",
         )
     return Passed(
         f"The data takes {size:.1f} MB, and the volume grew by {after - before:.1f} MB: once, not six times. 100 "

@@ -6,6 +6,8 @@ from typing import Any
 from aurora_lab.cluster.quorum import NAMES
 from aurora_lab.course.exercises import Evidence, Mistake, need
 from aurora_lab.course.region_view import RegionView
+from aurora_lab.models.quorum import AURORA
+from aurora_lab.runtime.patience import wait_until
 
 from ..looks import as_number, cluster_of, rows_of, writer_of
 
@@ -15,6 +17,10 @@ MADE = "DB cluster created."
 _ONE = re.compile(r"Storage node (..) has been (killed|paused|cut|destroyed|brought back|rebuilt)\b")
 _AZ = re.compile(r"AZ \S+(.) is (out|back)\b")
 SLOW = "b1"
+ON_ITS_WAY = """select 1 from pg_stat_activity
+  where state = 'active' and query like 'insert into measurements%%' and datname = %s"""
+CATCH_UP_SECONDS = 8.0
+"""How long a commit may take after a node is back, on a quiet machine: the node has to start, and to catch up."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,6 +66,8 @@ def down_now(region: RegionView) -> frozenset[str]:
 
 def stored(region: RegionView, number: int) -> datetime | None:
     """When this measurement was sent, or None where it is not stored: as one sees it who is not waiting for it."""
+    if AURORA.can_write(AURORA.copies - len(down_now(region))):
+        wait_until(lambda: not rows(region, ON_ITS_WAY, DATABASE), CATCH_UP_SECONDS, 0.1)
     found = rows(region, "select extract(epoch from at)::float8 from measurements where number = %s", number)
     return datetime.fromtimestamp(float(found[0][0])).astimezone() if found else None
 
@@ -67,15 +75,21 @@ def stored(region: RegionView, number: int) -> datetime | None:
 def numbers(evidence: Evidence, name: str) -> list[float]:
     """A list of numbers that the notebook holds. Raises Mistake."""
     value = need(evidence, name)
-    try:
-        return [as_number(item, name) for item in value]
-    except TypeError:
+    if not isinstance(value, list):
         raise Mistake(
             "not-numbers",
             f"`{name}` holds {str(value)[:100]}.",
-            "A list of numbers.",
-            "Is a function missing its `return`?",
-        ) from None
+            "A list of numbers, one for each case.",
+            f"Leave the line that sets `{name}` as it was, and change only the function.",
+        )
+    if None in value:
+        raise Mistake(
+            "no-return",
+            f"`{name}` holds {str(value)[:100]}: for case {value.index(None) + 1}, the function returned None.",
+            "A number for each case.",
+            "Does every way out of the function have a `return` with a number?",
+        )
+    return [as_number(item, name) for item in value]
 
 
 def moment_at(found: list[Moment], at: datetime) -> Moment:
