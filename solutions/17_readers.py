@@ -60,7 +60,7 @@ reader = psycopg.connect(host=READER, autocommit=True)
 MINE = "select lot, price, aurora_db_instance_identifier() from bids where bidder = %s"
 
 
-def visit(number):
+def visit():
     """Make a bid, and look at it right away. Returns whether it's there."""
     bidder = f"customer {time.time_ns()}"
     writer.execute("insert into bids (lot, bidder, price) values (7, %s, 100)", [bidder])
@@ -84,7 +84,7 @@ choice = "c"
 lab.predict("17.1", choice)
 
 # %%
-print(sum(visit(number) for number in range(100)), "of 100 customers saw their own bid")
+hammer.customers(visit)
 for row in hammer.ask("select server_id, replica_lag_in_msec from aurora_replica_status()"):
     print(*row)
 
@@ -173,7 +173,8 @@ lab.predict("17.2", choice)
 #
 # 1. Ask the reader how far it is (`REACHED`), again and again, with a short `time.sleep(0.005)` in between.
 # 2. Once it has reached `position`, read from it.
-# 3. For the last five customers, both readers are **seconds** behind. So after 0.2 seconds, give up and ask the writer.
+# 3. The last five customers raise an earlier bid, while both readers are **seconds** behind and still have the old
+#    price. So after 0.2 seconds, give up and ask the writer.
 
 
 # %% exercise="17.2"
@@ -203,7 +204,8 @@ lab.check("17.2")
 
 # %% [markdown] tags=["instructor"]
 # **17.2, 12 minutes.** Many start with `time.sleep(0.1)`. It works for the first 25, and fails for the last five: there's
-# no fixed pause that's always long enough. PostgreSQL's own functions for this, such as `pg_last_wal_receive_lsn`, are
+# no fixed pause that's always long enough. Others ask until there's a row, and show the old price.
+# PostgreSQL's own functions for this, such as `pg_last_wal_receive_lsn`, are
 # refused by Aurora, in some versions at least [7.56].
 
 # %% [markdown]
@@ -334,7 +336,7 @@ lab.check("17.3")
 
 # %%
 hammer.vacuum()
-hammer.screens()  # two programs read from hammer-3, and leave their transactions open
+hammer.screens()  # two of the house's programs start up somewhere
 hammer.vacuum()
 
 # %% [markdown]

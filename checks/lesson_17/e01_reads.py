@@ -1,3 +1,5 @@
+import re
+
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
@@ -21,12 +23,12 @@ LETTERS, DECIDE = frozenset("abcde"), frozenset("be")
         ),
         "too-old": Wrong(
             'from_writer = "b"\n',
-            "One is missing. If it's read a moment too early, the last bid isn't there yet, and the house does "
-            "something that it can't take back.",
+            "Right so far, but one is missing. If it's read a moment too early, the last bid isn't there yet, and the "
+            "house does something that it can't take back.",
         ),
         "other-way-round": Wrong(
             'from_writer = "a c d"\n',
-            "Those are the ones that can go to a reader. Which are left?",
+            "Each of those can go to a reader. Which reads decide something?",
         ),
     },
     variables=("from_writer",),
@@ -45,7 +47,7 @@ def check_reads(_region: RegionView, evidence: Evidence) -> Passed:
     """The two reads that decide something."""
     value = need(evidence, "from_writer")
     words = " ".join(map(str, value)) if isinstance(value, list) else str(value)
-    found = {letter for letter in words.lower() if letter.isalnum()}
+    found = {letter for letter in re.sub(r"\band\b", "", words.lower()) if letter.isalnum()}
     if not found or not found <= LETTERS:
         raise Mistake(
             "no-letters",

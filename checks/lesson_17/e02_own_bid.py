@@ -1,11 +1,17 @@
+from statistics import median
+
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
 from ..looks import running_writer
-from .looks import ask, the_cluster
+from .looks import CLUSTER, ask, the_cluster
 
 SLOW_SECONDS = 1.5
 """Longer than a page takes that gives up after 0.2 s, on a busy machine too; shorter than the readers are behind."""
+LATE = 5
+"""The last bidders, for whom the readers are seconds behind."""
+WAITED_SECONDS = 0.18
+"""A page that took this long has used up its 0.2 s."""
 FEW = 0.5
 """The part of the pages that the writer may answer: it has to for one in six."""
 _EVENING = '\n\nhammer.evening(page, "after")\n'
@@ -29,10 +35,27 @@ _EVENING = '\n\nhammer.evening(page, "after")\n'
     wrong={
         "missing": Wrong(
             "def page(bidder, position):\n"
-            "    time.sleep(0.1)\n"
-            "    return reader.execute(MINE, [bidder]).fetchall()" + _EVENING,
-            "Some customers still don't see their bid. A reader that's seconds behind doesn't catch up in a moment: "
-            "compare positions, and ask the writer when time's up.",
+            "    time.sleep(0.2)\n"
+            "    return list(reader.execute(MINE, [bidder])) or list(writer.execute(MINE, [bidder]))"
+            + _EVENING,
+            "Neither a pause nor a row proves that a reader has the newest bid: only its position does. Does `page` "
+            "read from it only after that same connection has reached `position`? And does it ask the writer when "
+            "time's up?",
+        ),
+        "everybody-waits": Wrong(
+            "def page(bidder, position):\n"
+            "    time.sleep(0.2)\n"
+            "    there = reader.execute(REACHED).fetchone()[0] >= position\n"
+            "    return (reader if there else writer).execute(MINE, [bidder]).fetchall()" + _EVENING,
+            "The reader usually has the bid after a tenth of that time. Does `page` look at its position again and "
+            "again, and return as soon as it's there?",
+        ),
+        "never-there": Wrong(
+            "def page(bidder, position):\n"
+            "    time.sleep(0.2)\n"
+            "    return writer.execute(MINE, [bidder]).fetchall()" + _EVENING,
+            "Does your loop ask `REACHED` of the reader each time, and stop at `>= position`? If so, this machine was "
+            "too busy for the readers to keep up: run the cell again.",
         ),
         "all-from-the-writer": Wrong(
             "def page(bidder, position):\n    return writer.execute(MINE, [bidder]).fetchall()" + _EVENING,
@@ -44,8 +67,8 @@ _EVENING = '\n\nhammer.evening(page, "after")\n'
             "    while reader.execute(REACHED).fetchone()[0] < position:\n"
             "        time.sleep(0.005)\n"
             "    return reader.execute(MINE, [bidder]).fetchall()" + _EVENING,
-            "Everybody sees their bid in the end, but one of them had to wait for the reader to catch up. Give up "
-            "after 0.2 seconds, and ask the writer.",
+            "Everybody sees their bid in the end, but that's a long time to wait. Does `page` give up after 0.2 "
+            "seconds, and ask the writer?",
         ),
     },
     prediction=Prediction(
@@ -60,7 +83,7 @@ _EVENING = '\n\nhammer.evening(page, "after")\n'
 )
 def check_own_bid(region: RegionView, _evidence: Evidence) -> Passed:
     """Each bidder of the newest evening saw their bid, soon, and mostly from a reader."""
-    found = ask(region, "select shown, by, seconds from pages where evening = 'after'")
+    found = ask(region, "select shown, by, seconds from pages where evening = 'after' order by at")
     if not found:
         raise Mistake(
             "no-evening",
@@ -68,32 +91,51 @@ def check_own_bid(region: RegionView, _evidence: Evidence) -> Passed:
             '`hammer.evening(page, "after")`, in your answer cell.',
             "Run your answer cell. If it ends with an error, fix that first.",
         )
-    missing = sum(not shown for shown, _, _ in found)
-    slowest = max(float(seconds) for _, _, seconds in found)
     writer = running_writer(region, the_cluster(region))
-    by_writer = sum(by == writer for _, by, _ in found)
-    if missing == len(found):
+    answered = {str(by) for _, by, _ in found if by}
+    if not answered:
         raise Mistake(
             "no-rows",
             "`page` returned no rows for any of the customers.",
             "The rows of `MINE`.",
-            "Each way out of `page` needs a `return` with what `fetchall()` gives you.",
+            "Does each way out of `page` have a `return`, with what `fetchall()` gives you?",
         )
-    if missing:
+    if missing := [by for shown, by, _ in found if not shown]:
+        stale = sum(map(bool, missing))
+        old = f" {stale} of them saw the price that they had bid before." if stale else ""
         raise Mistake(
-            "missing", f"{missing} of {len(found)} customers didn't see their own bid.", "All of them see it."
+            "missing",
+            f"{len(missing)} of {len(found)} customers didn't see their bid.{old}",
+            "All of them see it.",
         )
-    if by_writer > FEW * len(found):
+    if unknown := answered - region.instances(CLUSTER).keys():
         raise Mistake(
-            "all-from-the-writer",
-            f"The writer showed {by_writer} of {len(found)} customers their bid.",
-            "Mostly, a reader does.",
+            "no-name",
+            f"A row that `page` returned ends with {min(unknown)[:60]!r}.",
+            "Rows that end with the name of the instance that answered.",
+            "Return the rows of `MINE` as they are.",
         )
-    if slowest > SLOW_SECONDS:
+    took = [float(seconds) for _, _, seconds in found]
+    by_writer = [float(seconds) for _, by, seconds in found if by == writer]
+    if len(by_writer) > FEW * len(found):
+        seen = f"The writer showed {len(by_writer)} of {len(found)} customers their bid"
+        if median(by_writer) > WAITED_SECONDS:
+            raise Mistake("never-there", f"{seen}, after they had waited.", "Mostly, a reader does.")
+        raise Mistake("all-from-the-writer", f"{seen}.", "Mostly, a reader does.")
+    # Whoever doesn't give up waits here, for the first of the late bidders. Any other page may be slow by chance.
+    if (first_late := took[-LATE:][0]) > SLOW_SECONDS:
         raise Mistake(
-            "too-slow", f"The slowest page took {slowest:.1f} s.", "No page takes much longer than 0.2 s."
+            "too-slow",
+            f"When the readers fell behind, a page took {first_late:.1f} s.",
+            "No page takes much longer than 0.2 s.",
+        )
+    if min(took) > WAITED_SECONDS:
+        raise Mistake(
+            "everybody-waits",
+            f"Even the fastest page took {min(took):.2f} s.",
+            "A page waits only until the reader has reached `position`.",
         )
     return Passed(
-        f"All {len(found)} customers saw their own bid, {len(found) - by_writer} of them from a reader. "
-        f"The slowest page took {slowest:.2f} s."
+        f"All {len(found)} customers saw their own bid, {len(found) - len(by_writer)} of them from a reader. "
+        f"The slowest page took {max(took):.2f} s."
     )

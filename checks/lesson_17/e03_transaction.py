@@ -35,14 +35,13 @@ hammer.rivals(bid, catalog)
         "Which of the two functions decides something?",
         "In `bid`, `Routed()` sends the `select` to a reader and the `insert` to the writer. Use a session there that "
         "knows only the writer.",
-        "Nearly all of it: copy both functions into the answer cell. `bid` begins with `with Session(ON_WRITER) as "
-        "session:`, and `catalog` can stay as it is.",
+        "Nearly all of it: `bid` begins with `with Session(ON_WRITER) as session:`, and `catalog` can stay as it is.",
     ],
     wrong={
         "taken": Wrong(
             _answer("Routed()", "Session(ON_READERS)"),
-            "`bid` still compares with what a reader says, and there, Ann's bid hasn't arrived yet. Use "
-            "`Session(ON_WRITER)` in `bid`.",
+            "Does `bid` still compare with what a reader says? There, Ann's bid hasn't arrived yet. The `select` and "
+            "the `insert` both belong on the writer.",
         ),
         "catalog-from-the-writer": Wrong(
             _answer("Session(ON_WRITER)", "Session(ON_WRITER)"),
@@ -53,8 +52,8 @@ hammer.rivals(bid, catalog)
             _answer("Session(ON_WRITER)", "Session(ON_READERS)").replace(
                 "price <= (highest or 0)", "highest != 0"
             ),
-            "Now some of Ann's bids are refused, too, and they were the highest. Only change the session that `bid` "
-            "uses, not what it compares.",
+            "Ann's bids were the highest, so they should be stored. Does `bid` still compare as before, and still "
+            "`commit()`? Only its session has to change.",
         ),
     },
     prediction=Prediction(

@@ -36,18 +36,19 @@ hammer.vacuum()
     wrong={
         "still-there": Wrong(
             'hammer.ask("vacuum full lots")\n',
-            "Vacuum has to keep what somebody can still see, and so does `vacuum full`. End the session on the "
-            "reader first.",
+            "Vacuum has to keep what somebody can still see, and so does `vacuum full`. Which reader has the lowest "
+            "`feedback_xmin`? Its sessions show up only in its own `pg_stat_activity`.",
         ),
         "harmed": Wrong(
             _ended("state = 'idle in transaction'"),
-            "The rows are gone, but you've also ended a program that was in nobody's way. Run the cell with "
+            "It was in nobody's way. Did you end both sessions, or was the kernel restarted? Run the cell with "
             "`hammer.screens()` again, and end only the session that has a `backend_xmin`.",
             AGAIN,
         ),
         "not-yet": Wrong(
             _ended("application_name = 'screen'").replace("hammer.vacuum()\n", ""),
-            "Nobody needs the dead rows anymore, so they can go now: run `hammer.vacuum()`.",
+            "That session is gone, so run `hammer.vacuum()`. If rows are still not removable, does another session "
+            "have a `backend_xmin`, maybe one of your own?",
         ),
     },
     copied=lambda region: int(region.sql(LAST, SCREEN)[0][0]),
@@ -68,12 +69,12 @@ def check_vacuum(region: RegionView, _evidence: Evidence) -> Passed:
     if any(there.values()):
         raise Mistake(
             "still-there",
-            f"On `{LAST}`, the program `screen` still has its transaction open.",
-            "Its session is ended.",
+            "A session on one of the readers still needs the old rows.",
+            "That session is ended.",
         )
     # A report's new column ends it, too.
     if "guide" not in there and not ask(region, "select 1 from reports limit 1"):
-        raise Mistake("harmed", f"On `{LAST}`, the program `guide` is gone, too.", "It goes on reading.")
+        raise Mistake("harmed", f"On `{LAST}`, the program `guide` isn't connected.", "It goes on reading.")
     ((dead,),) = ask(region, "select n_dead_tup from pg_stat_user_tables where relname = 'lots'")
     if int(dead) > FEW_ROWS:
         raise Mistake("not-yet", f"The table has {dead} dead rows.", "Vacuum has removed them.")

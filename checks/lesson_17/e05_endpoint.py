@@ -35,8 +35,8 @@ while len(rds.describe_db_cluster_endpoints(DBClusterIdentifier="hammer")["DBClu
     wrong={
         "waited": Wrong(
             _endpoint('ExcludedMembers=["hammer-2"]'),
-            "This endpoint leads to the very instance that the report runs on. Delete it with "
-            "`rds.delete_db_cluster_endpoint(...)`, and make one that excludes `hammer-3`.",
+            "That's the very instance that the report runs on. Make an endpoint that excludes `hammer-3`. Give it "
+            "another name, or delete this one first with `rds.delete_db_cluster_endpoint(...)`.",
             UNDO,
         ),
         "reader-endpoint": Wrong(
@@ -63,28 +63,38 @@ while len(rds.describe_db_cluster_endpoints(DBClusterIdentifier="hammer")["DBClu
 def check_endpoint(region: RegionView, _evidence: Evidence) -> Passed:
     """The newest report's visitors came by a custom endpoint that doesn't lead to the report's instance."""
     cluster, report = the_cluster(region), the_report(region)
+    custom = {
+        str(item["Endpoint"]): item for item in region.endpoints(CLUSTER) if item["EndpointType"] == "CUSTOM"
+    }
+    if custom and report.host not in custom:
+        raise Mistake(
+            "not-used",
+            f"There is a custom endpoint, but the last visitors came through {report.host}.",
+            "They come through the custom endpoint.",
+            "Does your cell put its host name into `VISITORS`? An endpoint can't be created twice, so give it a new "
+            "`DBClusterEndpointIdentifier` when you run the cell again.",
+        )
     if report.host == cluster["Endpoint"]:
         raise Mistake("the-writer", "The visitors were led to the writer.", "They're led to a reader.")
     if report.host == cluster["ReaderEndpoint"]:
         raise Mistake(
             "reader-endpoint", "The visitors came through the reader endpoint.", "Through a custom endpoint."
         )
-    nobody_waited(report)
-    custom = {
-        str(item["Endpoint"]): item for item in region.endpoints(CLUSTER) if item["EndpointType"] == "CUSTOM"
-    }
     if report.host not in custom:
         raise Mistake(
-            "an-instance",
-            f"The visitors were led to {report.host}.",
-            "To a custom endpoint.",
-            "That's the name of one instance. If it fails, nobody takes over: make a custom endpoint.",
+            "not-custom",
+            f"The visitors came through {report.host}, and the cluster has no custom endpoint.",
+            "They come through a custom endpoint.",
+            "Is that the name of one instance? If it fails, nobody takes over. Make a custom endpoint, and put its "
+            "host name into `VISITORS`.",
         )
-    if custom[report.host]["CustomEndpointType"] != "READER" and report.by_writer:
+    nobody_waited(report)
+    for_readers = custom[report.host]["CustomEndpointType"] == "READER"
+    if report.by_writer and (not for_readers or report.by_writer == report.answered):
         raise Mistake(
             "the-writer-too",
             f"The writer answered {report.by_writer} of {report.visitors} visitors.",
             "Only a reader does.",
-            'This endpoint leads to the writer, too. Delete it, and make one with `EndpointType="READER"`.',
+            'Delete this endpoint, and make one with `EndpointType="READER"` that excludes only `hammer-3`.',
         )
-    return Passed(f"All {report.visitors} visitors were led past `{LAST}`, and nobody had to wait.")
+    return Passed(f"{report.answered} visitors were led past `{LAST}`, and nobody had to wait.")

@@ -1,7 +1,10 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import nobody_waited, the_report
+from .looks import LAST, nobody_waited, the_report
+
+GIVEN, ENOUGH = 3000, 10_000
+"""Milliseconds: the delay that the lesson begins with, and one that outlasts the report on a busy machine, too."""
 
 
 def _set(value: str, host: str = "VISITORS") -> str:
@@ -31,29 +34,34 @@ hammer.report({host})
         ),
         "not-set": Wrong(
             "hammer.report(VISITORS)\n",
-            "The parameter group still says 3 seconds. Change it with `rds.modify_db_parameter_group(...)`.",
+            "Did `rds.modify_db_parameter_group(...)` run without an error, for the group `hammer-3`, and with "
+            '`"ApplyMethod": "immediate"`?',
         ),
         "waited": Wrong(
             _set("30000", "READER"),
-            "The report is finished, but visitors had to wait for it. Run it again with `hammer.report(VISITORS)`.",
+            "The report is finished, but visitors had to wait for it. Run `hammer.report(VISITORS)` again, with the "
+            "custom endpoint from 17.5 in `VISITORS`.",
         ),
     },
 )
 def check_report(region: RegionView, _evidence: Evidence) -> Passed:
     """The newest report is finished, and nobody waited for it."""
     report = the_report(region)
+    ((setting,),) = region.sql(
+        LAST, "select setting from pg_settings where name = 'max_standby_streaming_delay'"
+    )
+    delay, expected = int(setting), "The report finishes, although somebody adds a column."
+    if delay == GIVEN:
+        raise Mistake("not-set", f"On `{LAST}`, `max_standby_streaming_delay` is still {GIVEN} ms.", expected)
     if not report.finished:
+        seen = f"The delay is {delay} ms. The last report was canceled: {report.ended}."
+        if delay < ENOUGH:
+            raise Mistake("canceled", seen, expected)
         raise Mistake(
-            "canceled" if _changed(region) else "not-set",
-            f"The report was canceled: {report.ended}.",
-            "It finishes, although somebody adds a column.",
+            "too-early",
+            seen,
+            expected,
+            "That delay is long enough. Did the report run before it took effect? Run `hammer.report(VISITORS)` again.",
         )
     nobody_waited(report)
     return Passed("The report is finished, although a column was added, and no visitor had to wait.")
-
-
-def _changed(region: RegionView) -> bool:
-    ((delay,),) = region.sql(
-        "hammer-3", "select setting from pg_settings where name = 'max_standby_streaming_delay'"
-    )
-    return str(delay) != "3000"

@@ -21,6 +21,8 @@ class Report:
     led_to_it: int
     """How many of them wanted something from the same instance."""
     by_writer: int
+    answered: int
+    """How many got a page, and no error."""
 
     @property
     def finished(self) -> bool:
@@ -40,11 +42,12 @@ def the_report(region: RegionView) -> Report:
     """The newest one. Raises Mistake `no-report`."""
     found = ask(
         region,
-        "select ended, host, count(*), count(*) filter (where by = %s), count(*) filter (where by = %s) "
-        "from reports join visits on report = reports.id "
+        "select ended, host, count(*), count(*) filter (where by = %s), count(*) filter (where by = %s), "
+        "count(*) filter (where by = any(%s)) from reports join visits on report = reports.id "
         "where reports.id = (select max(id) from reports) group by 1, 2",
         LAST,
         running_writer(region, the_cluster(region)),
+        list(region.instances(CLUSTER)),
     )
     if not found:
         raise Mistake(
@@ -53,8 +56,17 @@ def the_report(region: RegionView) -> Report:
             "`hammer.report(VISITORS)`, in your answer cell.",
             "Run your answer cell. If it ends with an error, fix that first.",
         )
-    ended, host, visitors, led_to_it, by_writer = found[0]
-    return Report(str(ended), str(host), int(visitors), int(led_to_it), int(by_writer))
+    ended, host, *counts = found[0]
+    report = Report(str(ended), str(host), *map(int, counts))
+    if not report.answered:
+        raise Mistake(
+            "no-answers",
+            f"None of the {report.visitors} visitors got a page from {report.host[:100]!r}.",
+            "A host name that leads to a reader.",
+            'The legend of the plot has their error. Is `VISITORS` the `"Endpoint"` of your custom endpoint, and does '
+            "that leave a reader to lead to?",
+        )
+    return report
 
 
 def nobody_waited(report: Report) -> None:

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from threading import Event
-from typing import Any
+from typing import Any, NamedTuple
 
 from aurora_lab.course.aws.cells import to_stdout
 from aurora_lab.course.stages.incidents import WatchedCluster, short
@@ -30,10 +30,15 @@ SHORT_DELAY = "3000"
 FEEDBACK_SECONDS, SAYS_SECONDS = 15.0, 1.2
 REPORT_SECONDS, HEAD_START, EVERY = 6.0, 0.7, 0.15
 """How long the report takes, when the change comes after it has begun, and how often a visitor does."""
-AT_ONCE = 0.05
-"""Who gets a page within so many seconds hasn't waited for a reader."""
-HARDLY = 0.8
-"""The part of the bidders who don't see their bid then, if the machine is quiet."""
+PRICE, OLD_PRICE = 100, 90
+"""The last bidders raise an earlier bid. So a reader that's behind has a row for them, and only positions tell."""
+HARDLY = 0.2
+"""The part of the customers who see their bid on a page that doesn't wait, at most, if the machine is quiet."""
+CUSTOMERS = 100
+BUSY = (
+    "That hardly shows the bug. This machine is busy, so the readers often caught up before the page got its turn. "
+    "Once more, with readers that are held back:"
+)
 POSITION = "select durable_lsn from aurora_replica_status() where session_id = 'MASTER_SESSION_ID'"
 TABLES = (
     "create table lots (id int primary key, title text, price int)",
@@ -50,6 +55,17 @@ TABLES = (
 )
 _left_open: dict[str, list[Any]] = {}
 """The sessions of the screens, by cluster: they stay open when a learner asks for the cluster again."""
+
+
+class Page(NamedTuple):
+    """What a bidder was shown."""
+
+    bidder: str
+    shown: bool
+    """Whether it had their newest bid."""
+    by: str
+    """The instance that answered; empty if the page had no row."""
+    seconds: float
 
 
 class ReadCluster(WatchedCluster):
@@ -77,38 +93,60 @@ class ReadCluster(WatchedCluster):
             self.rds.reboot_db_instance(DBInstanceIdentifier=last)  # a new group waits for that
         self.settle()
 
+    def customers(self, visit: Callable[[], bool]) -> None:
+        """A hundred customers `visit()` the website, which returns whether they saw their own bid."""
+
+        def count() -> int:
+            saw = sum(visit() for _ in range(CUSTOMERS))
+            to_stdout(f"{saw} of {CUSTOMERS} customers saw their own bid.")
+            return saw
+
+        if had_caught_up(count(), CUSTOMERS):
+            to_stdout(BUSY)
+            with self._connect(self.writer()) as writer, self._far_behind(writer):
+                count()
+
     def evening(self, page: Callable[[str, int], Any], name: str = "evening") -> None:
         """Take 30 bids. After each, show the bidder `page(bidder, position)`: rows that end with who answered.
 
-        `position` is how far the log was after the bid. For the last five, both readers are far behind.
+        `position` is how far the log was after the bid. The last five raise an earlier bid, while both readers are far
+        behind. The evening `before` is there to show a mistake, and is repeated if it hasn't.
         """
-        found: list[tuple[str, bool, str, float]] = []
+        saw = self._evening(page, name, PUNCTUAL)
+        if name == "before" and saw < BIDDERS and had_caught_up(saw, BIDDERS):
+            to_stdout(BUSY)
+            self._evening(page, name, 0)
+
+    def _evening(self, page: Callable[[str, int], Any], name: str, punctual: int) -> int:
+        """Returns how many bidders saw their bid. The readers are far behind for all but the first `punctual`."""
+        found: list[Page] = []
+        bidders = [f"{name} {time.time_ns()}-{number}" for number in range(BIDDERS)]
+        new = "insert into bids (price, bidder, lot) values (%s, %s, 7)"
+        higher = "update bids set price = %s where bidder = %s"
         with ExitStack() as stack:
             writer = stack.enter_context(self._connect(self.writer()))
             writer.execute("delete from pages where evening = %s", [name])  # `page` may end with an error
-            for number in range(BIDDERS):
-                if number == PUNCTUAL:
+            writer.cursor().executemany(new, [(OLD_PRICE, bidder) for bidder in bidders[PUNCTUAL:]])
+            for number, bidder in enumerate(bidders):
+                if number == punctual:
                     stack.enter_context(self._far_behind(writer))
-                bidder = f"{name} {time.time_ns()}"
-                writer.execute("insert into bids (lot, bidder, price) values (7, %s, 100)", [bidder])
+                writer.execute(new if number < PUNCTUAL else higher, [PRICE, bidder])
                 ((position,),) = writer.execute(POSITION).fetchall()
                 begun = time.monotonic()
-                by = _by(page(bidder, position))
-                found.append((bidder, by is not None, by or "", time.monotonic() - begun))
+                row = first_row(page(bidder, position))
+                found.append(
+                    Page(bidder, bool(row) and OLD_PRICE not in row, _by(row), time.monotonic() - begun)
+                )
             insert = "insert into pages (evening, bidder, shown, by, seconds) values (%s, %s, %s, %s, %s)"
             writer.cursor().executemany(insert, [(name, *row) for row in found])
-        missing = sum(not shown for _, shown, _, _ in found)
-        took = sorted(seconds for *_, seconds in found)
-        answers = ", ".join(f"{who} {many}" for who, many in Counter(by for *_, by, _ in found if by).items())
+        shown = Counter(each.by for each in found if each.shown)
+        took = sorted(each.seconds for each in found)
+        answers = ", ".join(f"{who} {many}" for who, many in shown.items())
         to_stdout(
-            f"{BIDDERS - missing} of {BIDDERS} bidders saw their own bid. Answers: {answers or 'none'}.\n"
+            f"{shown.total()} of {BIDDERS} bidders saw their own bid. Answers: {answers or 'none'}.\n"
             f"The page took {took[BIDDERS // 2]:.3f} s for most of them, and {took[-1]:.3f} s for the slowest."
         )
-        if had_caught_up(missing, took[BIDDERS // 2]):
-            to_stdout(
-                "This machine is busy: often, the readers had caught up before `page` got its turn. On a quiet "
-                "machine, hardly anybody would have seen their bid."
-            )
+        return shown.total()
 
     def rivals(self, bid: Callable[[int, str, int], Any], catalog: Callable[[], Any]) -> None:
         """Ten times, on another lot: Ann bids 100, and right after, Bo bids 90. Then somebody reads the catalog."""
@@ -122,7 +160,7 @@ class ReadCluster(WatchedCluster):
                     stack.enter_context(self._far_behind(writer))
                 for who, price in (("Ann", 100), ("Bo", 90)):
                     bid(lot, who, price)
-                readers.append(_by(catalog()) or "")
+                readers.append(_by(first_row(catalog())))
                 self.ask("insert into rounds (lot) values (%s)", lot)
         taken = dict(
             self.ask("select bidder, count(*) from bids where lot >= %s group by bidder", first) or []
@@ -162,7 +200,8 @@ class ReadCluster(WatchedCluster):
         need = (
             "select count(*) from aurora_replica_status() where feedback_xmin::text::bigint between 1 and %s"
         )
-        wait_until(lambda: self.ask(need, newest - 1) == [(0,)], SAYS_SECONDS, 0.1)
+        seconds = SAYS_SECONDS if self._holds_rows() else FEEDBACK_SECONDS
+        wait_until(lambda: self.ask(need, newest - 1) == [(0,)], seconds, 0.1)
         # In a session of its own: PostgreSQL counts an update's dead rows when the session ends.
         with self._connect(self.writer()) as writer:
             writer.add_notice_handler(lambda notice: said.append(notice.message_primary or ""))
@@ -209,6 +248,17 @@ class ReadCluster(WatchedCluster):
         for group in set(groups):
             if not group.startswith("default."):
                 self.rds.delete_db_parameter_group(DBParameterGroupName=group)
+
+    def _holds_rows(self) -> bool:
+        """Whether a session on a reader needs old rows, so that there's no use in waiting for it to say otherwise."""
+        holding = (
+            "select 1 from pg_stat_activity where state = 'idle in transaction' and backend_xmin is not null"
+        )
+        for name in self.instances().keys() - {self.writer()}:
+            with self._connect(name) as session:
+                if session.execute(holding).fetchall():
+                    return True
+        return False
 
     def _groups(self, instance: str) -> Sequence[dict[str, str]]:
         found: Sequence[dict[str, str]] = self.instances()[instance]["DBParameterGroups"]
@@ -267,22 +317,26 @@ class ReadCluster(WatchedCluster):
         visits.append((at, time.monotonic() - begun, by))
 
 
-def had_caught_up(missing: int, seconds: float) -> bool:
-    """Whether a page that doesn't wait was late enough for most bidders, so that its mistake hardly shows.
-
-    Whoever comes last is never late enough. `seconds` is how long a page took.
-    """
-    return seconds < AT_ONCE and BIDDERS - PUNCTUAL <= missing < BIDDERS * HARDLY
+def had_caught_up(saw: int, customers: int) -> bool:
+    """Whether so many saw their bid on a page that doesn't wait that its mistake hardly shows."""
+    return saw > customers * HARDLY
 
 
-def _by(rows: Any) -> str | None:
-    """Who answered: the last value of the first row. None if there is no row."""
-    if hasattr(rows, "fetchall"):  # a cursor has the rows, too
-        rows = rows.fetchall()
-    row = rows[0] if isinstance(rows, list) and rows else rows
-    if not isinstance(row, Sequence) or isinstance(row, str) or not row:
-        return None
-    return str(row[-1])
+def first_row(rows: Any) -> list[Any]:
+    """The values of the first row: of a cursor, of rows as tuples or dictionaries, or of a single row."""
+    if not _has_values(rows):
+        return []
+    values = list(rows.values() if isinstance(rows, Mapping) else rows)
+    return first_row(values[0]) if values and _has_values(values[0]) else values
+
+
+def _has_values(rows: Any) -> bool:
+    return isinstance(rows, Iterable) and not isinstance(rows, str | bytes)
+
+
+def _by(row: Sequence[Any]) -> str:
+    """Who answered: the last value of a row."""
+    return str(row[-1]) if row else ""
 
 
 # The plot of `hammer.report`: how long each visitor waited, and for which instance.

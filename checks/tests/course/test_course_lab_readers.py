@@ -2,21 +2,26 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import pytest
 
-from aurora_lab.course.stages.lesson_17 import BIDDERS, had_caught_up
+from aurora_lab.course.stages.lesson_17 import BIDDERS, first_row, had_caught_up
+
+ROW = (7, 100, "hammer-2")
+NAMED = dict(zip(("lot", "price", "by"), ROW, strict=True))
 
 
-@pytest.mark.parametrize(
-    ("missing", "seconds", "says"),
-    [
-        (BIDDERS, 0.001, False),  # on a quiet machine
-        (5, 0.004, True),  # on a busy one
-        (16, 0.001, True),
-        (5, 0.105, False),  # a page with a pause, which isn't long enough for the last five
-        (0, 0.021, False),  # a right one
-        (0, 0.001, False),  # the writer's
-    ],
-)
-def test_a_busy_machine_hides_a_page_that_does_not_wait(missing: int, seconds: float, says: bool) -> None:
-    assert had_caught_up(missing, seconds) is says
+@pytest.mark.parametrize(("saw", "says"), [(0, False), (3, False), (14, True), (25, True)])
+def test_a_busy_machine_hides_a_page_that_does_not_wait(saw: int, says: bool) -> None:
+    assert had_caught_up(saw, BIDDERS) is says
+
+
+@pytest.mark.parametrize("rows", [[ROW], (ROW, ROW), ROW, [NAMED], NAMED, iter([ROW]), [list(ROW)]])
+def test_rows_are_read_in_any_form(rows: Any) -> None:
+    assert first_row(rows) == list(ROW)
+
+
+@pytest.mark.parametrize("rows", [None, [], [()], "hammer-2", True])
+def test_what_has_no_row_shows_no_bid(rows: Any) -> None:
+    assert first_row(rows) == []

@@ -6,19 +6,22 @@ import os
 import re
 import time
 from collections.abc import Iterator
+from types import SimpleNamespace
 from typing import Any
 
 import matplotlib.pyplot as plt
 import psycopg
 import pytest
+from psycopg.rows import dict_row
 
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.lab import Lab
 from aurora_lab.course.places import find_places
 from local_region import LocalRegion, eventually, local_region
 
-SORTED = load_lesson(find_places().check_file("17"))["17.1"]
-MINE = "SELECT aurora_db_instance_identifier() FROM bids WHERE bidder = %s"
+LESSON = load_lesson(find_places().check_file("17"))
+SORTED = LESSON["17.1"]
+MINE = "SELECT price, aurora_db_instance_identifier() FROM bids WHERE bidder = %s"
 REACHED = """SELECT current_read_lsn FROM aurora_replica_status()
   WHERE server_id = aurora_db_instance_identifier()"""
 LONG = 3.0
@@ -48,7 +51,7 @@ def test_a_page_that_waits_for_the_reader_shows_each_bid(
 ) -> None:
     about = house.about()
     reader = psycopg.connect(host=about["ReaderEndpoint"], autocommit=True)
-    writer = psycopg.connect(host=about["Endpoint"], autocommit=True)
+    writer = psycopg.connect(host=about["Endpoint"], autocommit=True, row_factory=dict_row)
 
     def at_once(bidder: str, _position: int) -> list[Any]:
         return reader.execute(MINE, [bidder]).fetchall()
@@ -61,12 +64,38 @@ def test_a_page_that_waits_for_the_reader_shows_each_bid(
                 return at_once(bidder, position)
         return writer.execute(MINE, [bidder]).fetchall()
 
+    def any_row(bidder: str, position: int) -> list[Any]:
+        return at_once(bidder, position) or writer.execute(MINE, [bidder]).fetchall()
+
     with reader, writer:
         house.evening(at_once)
         house.evening(patient)
+        house.evening(any_row)
     seen = [int(found) for found in re.findall(r"(\d+) of 30 bidders saw", capsys.readouterr().out)]
     assert seen[0] < 30
     assert seen[1] == 30
+    assert 25 <= seen[2] < 30, "a row alone doesn't prove that the reader has the bid"
+
+
+def test_an_experiment_that_hardly_shows_the_bug_is_repeated(
+    house: Any, capsys: pytest.CaptureFixture[str]
+) -> None:
+    about = house.about()
+    reader = psycopg.connect(host=about["ReaderEndpoint"], autocommit=True)
+    calls: list[str] = []
+
+    def late(bidder: str, position: int) -> list[Any]:
+        """On the first evening, it gets its turn only when the reader has caught up, as on a busy machine."""
+        calls.append(bidder)
+        if len(calls) <= 25:
+            eventually(lambda: reader.execute(REACHED).fetchall()[0][0] >= position, "the reader has the bid")
+        return reader.execute(MINE, [bidder]).fetchall()
+
+    with reader:
+        house.evening(late, "before")
+    said = capsys.readouterr().out.split("This machine is busy")
+    first, second = (int(re.findall(r"(\d+) of 30 bidders saw", each)[0]) for each in said)
+    assert first >= 25 > second
 
 
 def test_a_screen_on_a_reader_keeps_dead_rows(house: Any, capsys: pytest.CaptureFixture[str]) -> None:
@@ -110,7 +139,7 @@ def test_visitors_wait_for_a_report_unless_they_are_led_elsewhere(
     assert "The report is finished." in capsys.readouterr().out
 
 
-@pytest.mark.parametrize("value", ["b e", "B, E", "eb", ["b", "e"], "b&e"])
+@pytest.mark.parametrize("value", ["b e", "B, E", "eb", ["b", "e"], "b&e", "b and e"])
 def test_letters_are_read_as_people_write_them(value: Any) -> None:
     assert SORTED.check(None, {"from_writer": value}).seen  # type: ignore[arg-type]
 
@@ -120,3 +149,69 @@ def test_what_is_no_letter_is_said(value: Any) -> None:
     with pytest.raises(Mistake) as caught:
         SORTED.check(None, {"from_writer": value})  # type: ignore[arg-type]
     assert caught.value.name == "no-letters"
+
+
+def hammer(answers: dict[str, list[Any]], *custom: str) -> Any:
+    """The cluster, which answers a query by a word that's in it; with custom endpoints of these host names."""
+    members = [{"DBInstanceIdentifier": "hammer-1", "IsClusterWriter": True}]
+    about = {
+        "Status": "available",
+        "DBClusterMembers": members,
+        "Endpoint": "writer",
+        "ReaderEndpoint": "reader",
+    }
+    return SimpleNamespace(
+        cluster=lambda _name: about,
+        instance=lambda _name: {"DBInstanceStatus": "available"},
+        instances=lambda _name: {f"hammer-{number}": {} for number in (1, 2, 3)},
+        endpoints=lambda _name: [
+            {"Endpoint": host, "EndpointType": "CUSTOM", "CustomEndpointType": "READER"} for host in custom
+        ],
+        sql=lambda _at, query, *_values, **_how: next(
+            rows for word, rows in answers.items() if word in query
+        ),
+    )
+
+
+def mistake(exercise: str, region: Any) -> Mistake:
+    with pytest.raises(Mistake) as caught:
+        LESSON[exercise].check(region, {})
+    return caught.value
+
+
+def test_one_page_that_a_busy_machine_held_up_is_no_page_that_never_gives_up() -> None:
+    pages = [(True, "hammer-2", 4.0), *24 * [(True, "hammer-2", 0.03)], *5 * [(True, "hammer-1", 0.3)]]
+    assert "All 30" in LESSON["17.2"].check(hammer({"pages": pages}), {}).seen
+
+
+def test_rows_that_do_not_say_who_answered_are_not_taken_for_a_readers() -> None:
+    assert mistake("17.2", hammer({"pages": 30 * [(True, "100", 0.001)]})).name == "no-name"
+
+
+def test_the_card_of_an_untouched_cell_does_not_say_whose_session_it_is() -> None:
+    found = mistake("17.4", hammer({"pg_stat_activity": [("guide", False), ("screen", True)]}))
+    card = f"{found.seen} {found.expected} {LESSON['17.4'].explain(found)}"
+    assert found.name == "still-there"
+    assert not re.search("hammer-3|screen", card)
+
+
+@pytest.mark.parametrize(
+    ("report", "custom", "named"),
+    [
+        (("reader", 24, 12, 0, 24), ["visitors"], "not-used"),
+        (("visitors", 24, 0, 0, 0), ["visitors"], "no-answers"),
+        (("visitors", 24, 0, 24, 24), ["visitors"], "the-writer-too"),
+        (("hammer-3.example", 24, 24, 0, 24), [], "not-custom"),
+    ],
+)
+def test_a_card_says_how_the_visitors_came(report: tuple[Any, ...], custom: list[str], named: str) -> None:
+    assert mistake("17.5", hammer({"reports": [("canceled", *report)]}, *custom)).name == named
+
+
+@pytest.mark.parametrize(
+    ("ended", "delay", "named"),
+    [("finished", "3000", "not-set"), ("conflict", "30", "canceled"), ("conflict", "30000", "too-early")],
+)
+def test_a_report_is_judged_with_the_delay_that_there_is(ended: str, delay: str, named: str) -> None:
+    region = hammer({"reports": [(ended, "visitors", 24, 0, 0, 24)], "pg_settings": [(delay,)]})
+    assert mistake("17.6", region).name == named
