@@ -11,8 +11,7 @@
 #       - move the writer to another Region without losing a sale, and keep the clients selling
 #       - reopen a shop after a whole Region is lost, and name every lost sale
 #       - recover lost sales from the old volume without selling a seat twice
-#       - say what the cheapest copy costs, and what it can't do
-#     when_late: Skip 10.2 and 10.7. Nothing else depends on them.
+#     when_late: Skip 10.2. Nothing else depends on it. 10.7 is extra, beyond the 55 minutes.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -33,15 +32,15 @@
 
 # %%
 import os
-import threading
 import time
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from functools import partial
 
 import boto3
 import psycopg
 
 from aurora_lab import lab
+from aurora_lab.course.stages import lesson_10 as scenes
 
 os.environ.update(PGUSER="clerk", PGPASSWORD="two-for-tonight-10", PGDATABASE="tickets")
 rds = {
@@ -71,14 +70,14 @@ NEXT = """insert into sales (seat, fan)
 
 # %% [markdown]
 # A sale takes the **next free seat**. The database generates the `code` that's printed on the ticket and scanned at the
-# door.
+# door. You'll use these three functions throughout the lesson:
 
 
 # %%
 def ask(host, query, *values):
     """Ask once, over a new connection."""
     with psycopg.connect(host=host, autocommit=True, connect_timeout=5) as session:
-        found = session.execute(query, values)
+        found = session.execute(query, values or None)
         return found.fetchall() if found.description else None
 
 
@@ -149,11 +148,8 @@ attempt(ireland.about()["ReaderEndpoint"], "Aoife")
 lab.check("10.1")
 
 # %% [markdown]
-# There's one writer for the whole world. (A secondary, which is one of the copies, can also **forward** writes to it,
-# if you turn that on [9.13]. The lab can't do that.)
-#
-# So Aoife's sale has to go to Oregon. A global database has its own endpoint for that. It points to the writer,
-# wherever that is [3.6]:
+# There's one writer for the whole world, so Aoife's sale has to go to Oregon. (On AWS, a copy can also **forward**
+# writes there [9.13].) A global database has an endpoint of its own, which leads to the writer, wherever that is [3.6]:
 
 
 # %%
@@ -161,6 +157,12 @@ def world():
     """The global database, as Ireland's API describes it."""
     found = rds["ireland"].describe_global_clusters(GlobalClusterIdentifier="tickets")
     return found["GlobalClusters"][0]
+
+
+def writer():
+    """The name of the cluster that writes now."""
+    members = world()["GlobalClusterMembers"]
+    return next(item["DBClusterArn"] for item in members if item["IsWriter"]).split(":")[-1]
 
 
 WORLD = world()["Endpoint"]
@@ -173,21 +175,9 @@ lab.map(region="eu-west-1")
 # ## 2 · A slow day
 #
 # The shop in Ireland now **reads nearby and writes far away**. The copy is typically less than a second behind [9.2].
-# Let's make today a bad day: a full second.
-
-# %%
-# !aurora-lab lag --global 1000
-LAG = "select aws_region, durability_lag_in_msec from aurora_global_db_status()"
-for _ in range(3):
-    attempt(WORLD, "Jack")
-    time.sleep(0.8)
-ask(NEAR, LAG)
-
-# %% [markdown]
-# (-1 marks the Region that writes [7.35].)
+# Today is a bad day: a full second.
 #
-# It's evening in Ireland. Each fan looks at the page, buys a ticket, and looks again right away. `buy` and `my_seats`
-# belong to the shop; you'll see them below.
+# In `evening()`, five fans look at their page (`my_seats`). Then each buys a ticket (`buy`), and looks again right away.
 
 # %%
 FANS = ["Brigid", "Cormac", "Deirdre", "Eoin", "Fiadh"]
@@ -198,21 +188,8 @@ def seats_of(fan, host):
     return [seat for (seat,) in ask(host, "select seat from sales where fan = %s", fan)]
 
 
-def visit(fan):
-    my_seats(fan)
-    begun = time.monotonic()
-    bought = buy(fan)
-    shown = my_seats(fan)
-    seconds = round(time.monotonic() - begun, 2)
-    print(f"{fan:8} has bought {bought}; the page shows {shown} after {seconds} s")
-    return {"bought": bought, "shown": shown, "seconds": seconds}
-
-
 def evening():
-    """All fans visit at the same time."""
-    began = time.time()
-    with ThreadPoolExecutor() as pool:
-        return {"began": began, "pages": list(pool.map(visit, FANS))}
+    return scenes.evening(FANS, buy, my_seats)
 
 
 # %% [markdown]
@@ -273,63 +250,19 @@ lab.check("10.2")
 # own applications, which questions can be answered a second late, and which can't?
 
 # %% [markdown]
-# A copy can answer anyone who hasn't just bought something. On most days, the page would've been right by luck. Now
-# let's set the delay back to a tenth of a second.
-
-# %%
-# !aurora-lab lag --global 100
-
-# %% [markdown]
+# A copy can answer anyone who hasn't just bought something. On most days, the page would've been right by luck.
+#
 # ## 3 · Moving at noon
 #
 # The band is touring Ireland for a month, and most sales will come from there. So the writer should move, on purpose
 # and in broad daylight: a **switchover**. It waits until the copy has everything, so no sale is lost [9.6].
 #
-# Two box offices, in Bend and in Cork, keep selling in the meantime. `bend` uses the cluster endpoint of `oregon`, as
-# you did in earlier lessons. `cork` uses the global endpoint. `offices` opens both, makes the change, and draws a `#`
-# for each fifth of a second with a sale.
-
-
-# %%
-def offices(change, **hosts):
-    """Sell at each office while `change` is made."""
-    closed, begun = threading.Event(), time.monotonic()
-    sold = {name: set() for name in hosts}
-
-    def office(name):
-        while not closed.wait(0.08):
-            with suppress(psycopg.Error):
-                sell(hosts[name], name)
-                sold[name].add(int(5 * (time.monotonic() - begun)))
-
-    with ThreadPoolExecutor() as pool:
-        for name in hosts:
-            pool.submit(office, name)
-        print("Both offices are selling. The writer is about to move: up to a minute.")
-        try:
-            time.sleep(1)
-            change()
-            ireland.settle()  # waits until the move is done
-            time.sleep(1.5)
-        finally:
-            closed.set()
-    draw(sold)
-
+# Two box offices keep selling in the meantime. `bend` uses the cluster endpoint of `oregon`, as you did in earlier
+# lessons. `cork` uses the global endpoint. `offices` opens both, makes a move, and draws a line for each: `#` while it
+# sells, `.` while it doesn't.
 
 # %%
-def writer():
-    """The name of the cluster that writes now."""
-    members = world()["GlobalClusterMembers"]
-    return next(item["DBClusterArn"] for item in members if item["IsWriter"]).split(":")[-1]
-
-
-def draw(sold):
-    end = max(max(fifths, default=0) for fifths in sold.values()) + 1
-    for name, fifths in sold.items():
-        print(f"{name:5}", "".join("#" if each in fifths else "." for each in range(end)))
-    oregon.settle()
-    print("The writer is", writer())
-
+offices = partial(scenes.offices, [ireland, oregon], sell)
 
 # %% [markdown]
 # **Predict.** The writer moves to Ireland. Who can still sell afterward?
@@ -351,8 +284,8 @@ lab.predict("10.3", choice)
 # 1. Complete `move`: call `rds[to.name].switchover_global_cluster` with `GlobalClusterIdentifier` and
 #    `TargetDbClusterIdentifier`, the ARN of the cluster that should become the writer.
 # 2. Move to `ireland` while both are selling: `offices(lambda: move(...), bend=OREGON, cork=WORLD)`.
-# 3. The tour is over. Move **back** to Oregon the same way. But this time, `bend` should be able to sell while Ireland
-#    is still the writer, so give it a better host.
+# 3. The tour is over. Call `offices` again, with a move **back** to `oregon`. Give `bend` a better host this time, so
+#    that it sells both before the move and after it.
 
 
 # %% exercise="10.3"
@@ -377,7 +310,7 @@ offices(lambda: move(oregon), bend=WORLD, cork=WORLD)
 lab.check("10.3")
 
 # %% [markdown]
-# A cluster's own endpoint stays with the cluster, and a secondary has no writer. Only the global endpoint moves. If
+# A cluster's own endpoint stays with the cluster, and a copy has no writer. Only the global endpoint moves. If
 # your clients need to survive a move, have them use it from day one.
 #
 # ## 4 · Oregon goes dark
@@ -386,24 +319,8 @@ lab.check("10.3")
 # keeps a receipt, with seat and fan, for every sale that the database **confirmed**. Then the lights go out in all of
 # Oregon.
 
-
 # %%
-# !aurora-lab lag --global 1000
-def saturday():
-    """Sell 30 seats in less than two seconds, and return the receipts."""
-    found = {}
-    with psycopg.connect(host=OREGON, autocommit=True) as session:
-        for number in range(1, 31):
-            fan = f"fan {number}"
-            ((seat,),) = session.execute(NEXT, [fan]).fetchall()
-            found[seat] = fan
-            time.sleep(0.05)
-    return found
-
-
-# %%
-receipts = saturday()
-lab.fault("region", "us-west-2")
+receipts = scenes.saturday(ireland, sell)
 
 # %% [markdown]
 # **Predict.** The copy in Ireland is fine. Who makes it the writer?
@@ -431,8 +348,8 @@ print("The writer is", writer())
 # %% [markdown]
 # ### 10.4 Reopen the shop
 #
-# 1. Have Ireland take over: `rds["ireland"].failover_global_cluster`. It takes the same two arguments as the
-#    switchover. Read the error: it asks for a third one, and you should know what you're signing.
+# 1. Have Ireland take over: `rds["ireland"].failover_global_cluster`, with the same two arguments as the switchover.
+#    It will be refused. The error names a third argument: set that to `True`.
 # 2. Run `ireland.settle()`, which waits until it's done.
 # 3. Sell Niamh her ticket. Compare her seat number with the newest receipt.
 
@@ -488,13 +405,13 @@ for fan in ("Oisin", "Sean", "Tadhg"):
 # %% [markdown]
 # ### 10.5 Name them
 #
-# Which receipts are worthless now? Put them into `lost`, in the same form as in `receipts`: seat and fan.
-# `dict(ask(WORLD, "select seat, fan from sales"))` returns Ireland's sales in that form.
+# Which receipts are worthless now? `receipts` and `there`, Ireland's sales, are both dictionaries from seat to fan. Put
+# the worthless receipts into `lost`, in the same form.
 
 # %% exercise="10.5"
-lost = ...
-### BEGIN SOLUTION
 there = dict(ask(WORLD, "select seat, fan from sales"))
+lost = ...  # {seat: fan for seat, fan in receipts.items() if ...}
+### BEGIN SOLUTION
 lost = {seat: fan for seat, fan in receipts.items() if there.get(seat) != fan}
 ### END SOLUTION
 print(lost)
@@ -506,16 +423,14 @@ lab.check("10.5")
 # A commit waits for four of the six storage nodes in its own Region, but never for the ocean. Whatever was still on its
 # way is lost.
 #
-# You can set a limit with `rds.global_db_rpo`, 20 seconds or more. If **every** copy lags behind by more than that, the
-# primary stops committing [9.12]. But if you only have one copy, an outage there closes the shop, too. Would the band
-# want that limit?
+# You can limit the loss with `rds.global_db_rpo`: the primary stops committing while all its copies are further behind
+# than that, 20 seconds at the least [9.12]. With a single copy, an outage in Ireland would then close the shop, too.
 #
 # ## 6 · Oregon comes back
 #
 # On Sunday, the lights come back on.
 
 # %%
-# !aurora-lab lag --global 100
 lab.fault("region", "us-west-2", "undo")
 
 # %% [markdown]
@@ -554,30 +469,30 @@ rds["oregon"].restore_db_cluster_from_snapshot(
 )
 saturday = lab.cluster("saturday", region="us-west-2")
 saturday.add()
+
+# %%
 SATURDAY = saturday.about()["Endpoint"]
-print("saturday", ask(SATURDAY, COUNT))
-ask(WORLD, "create table if not exists sorry (seat int, fan text)")
+scenes.copy_old_sales(SATURDAY, WORLD)  # its `sales` become `old_sales` in the shop
+start_over = partial(scenes.start_over, WORLD)
+ask(WORLD, "select seat, fan, code from old_sales order by seat desc limit 3")
 
 # %% [markdown]
 # ### 10.6 Make it right
 #
-# Everyone in `lost` has a printed ticket, with a seat and a code.
+# Each row of `old_sales` is a printed ticket. Write two SQL statements, and run each with `ask(WORLD, "...")`:
 #
-# - If the seat is still free, they get it back: `sales` has their seat, fan **and code** just as before.
-# - If it was sold again, the new owner keeps it. The old owner gets a letter: put seat and fan into the table `sorry`.
-#
-# `SATURDAY` has the old sales, and `WORLD` is the shop.
+# 1. Copy the rows whose seat is still free into `sales`, **codes included**. The two tables have the same columns.
+# 2. If a seat was sold again, its new owner keeps it, and the old one gets a letter. Put the seat and its old fan into
+#    the table `sorry (seat, fan)`.
 
 # %% exercise="10.6"
+start_over()  # takes back an earlier try
 ### BEGIN SOLUTION
-OLD = "select seat, fan, code from sales where seat = any(%s)"
-BACK = "insert into sales (seat, fan, code) values (%s, %s, %s)"
-taken = dict(ask(WORLD, "select seat, fan from sales"))
-for seat, fan, code in ask(SATURDAY, OLD, list(lost)):
-    if seat not in taken:
-        ask(WORLD, BACK, seat, fan, code)
-    elif taken[seat] != fan:
-        ask(WORLD, "insert into sorry values (%s, %s)", seat, fan)
+ask(WORLD, "insert into sales select * from old_sales on conflict (seat) do nothing")
+LETTERS = """insert into sorry
+  select seat, old.fan from old_sales old join sales using (seat)
+  where old.fan <> sales.fan"""
+ask(WORLD, LETTERS)
 ### END SOLUTION
 print(ask(WORLD, "select * from sorry"))
 
@@ -585,12 +500,17 @@ print(ask(WORLD, "select * from sorry"))
 lab.check("10.6")
 
 # %% [markdown] tags=["instructor"]
-# **10.6, 9 minutes.** This is the part no button does for you. Ask what "make it right" would mean for payments, or for
+# **10.6, 6 minutes.** This is the part no button does for you. Ask what "make it right" would mean for payments, or for
 # inventory. And what if the shop had given its tickets random keys, instead of the next free seat? Then merging is
 # easy, and two people still end up in one chair.
 
 # %% [markdown]
-# ## 7 · The cheapest insurance
+# No button does that part for you. If your shop spans Regions, write these statements before the Saturday you need them.
+#
+# That's the lesson. One exercise is left for when you have time; if you don't, go on to "Clean up".
+
+# %% [markdown]
+# ## If you have time: the cheapest insurance
 #
 # Ireland is the writer, and stays the writer for now. Oregon is there just in case. Its instance waits around, and
 # costs money.
@@ -609,8 +529,8 @@ choice = "c"
 lab.predict("10.7", choice)
 
 # %%
-if writer() == "ireland" and oregon.instances():
-    oregon.remove("oregon-1")
+if writer() == "ireland":
+    oregon.remove(*oregon.instances())
 attempt(WORLD, "Una")
 time.sleep(2)
 STATUS = "select aws_region, highest_lsn_written from aurora_global_db_status()"
@@ -658,10 +578,9 @@ lab.check("10.7")
 # ## Clean up
 #
 # On AWS, each cluster has to leave the global database before it can be deleted, and the writer leaves last. `delete`
-# does that for you. (The first two lines are for anyone who stopped while Oregon was dark.)
+# does that for you. (The first line is for anyone who stopped while Oregon was dark.)
 
 # %%
-# !aurora-lab lag --global 100
 lab.fault("region", "us-west-2", "undo")
 ireland.delete()
 oregon.delete()
@@ -677,11 +596,11 @@ lab.progress()
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|
-# | a copy that follows, and refuses writes | the ocean is a delay that you set | typically under a second [9.2] |
+# | a copy that follows, and refuses writes | the ocean is a delay, which `aurora-lab lag --global` sets | typically under a second [9.2] |
 # <!-- held by test_a_secondary_follows_and_refuses_writes | test_a_failover_loses_what_was_on_its_way_and_a_snapshot_keeps_it -->
 # | a switchover loses no sale | both Regions are on this machine | up to 10 other Regions [9.1] |
 # <!-- held by test_switchovers_lose_nothing_whenever_the_region_is_killed | test_a_secondary_follows_and_refuses_writes -->
-# | a failover loses what was on its way | a lost Region: its servers are killed | minutes until you sell again [9.5] |
+# | a failover loses what was on its way | a lost Region: its link is cut, and its servers are killed | minutes until you sell again [9.5] |
 # <!-- held by test_a_failover_loses_what_was_on_its_way_and_a_snapshot_keeps_it | test_a_failover_loses_what_was_on_its_way_and_a_snapshot_keeps_it -->
 # | the old volume, in a snapshot | it's there in a second | a rebuild that takes minutes to hours [9.10] |
 # <!-- held by test_a_failover_loses_what_was_on_its_way_and_a_snapshot_keeps_it | test_a_failover_loses_what_was_on_its_way_and_a_snapshot_keeps_it -->

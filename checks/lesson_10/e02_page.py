@@ -1,10 +1,11 @@
-from datetime import datetime
+import re
+from typing import Any
 
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import led_to
-from .looks import at_home, rows, the_world, writer_of
+from ..looks import cluster_of, led_to, moment
+from .looks import nearby, need_oregon, rows, the_world, writer_of
 
 SOON = 0.9
 """A page that took fewer seconds than this didn't wait for the ocean, which takes one."""
@@ -35,7 +36,7 @@ _FROM_NEAR = "return seats_of(fan, NEAR)"
     wrong={
         "no-ticket": Wrong(
             _page("time.sleep(0.2)", _FROM_NEAR),
-            "The page still asks the copy, which doesn't have the sale yet. Waiting a little is a guess, and on a bad "
+            "Does the page still ask the copy? It doesn't have the sale yet. Waiting a little is a guess, and on a bad "
             "day it's wrong. Who is sure to have the sale?",
         ),
         "everybody-waits": Wrong(
@@ -45,8 +46,17 @@ _FROM_NEAR = "return seats_of(fan, NEAR)"
         ),
         "everybody-crosses": Wrong(
             _page("return seats_of(fan, WORLD)"),
-            "Everyone sees their seat, but nobody asks the copy anymore. If all of Ireland asks Oregon, the page is "
-            "slow for everyone. Only the fans who just bought a ticket need the writer.",
+            "If all of Ireland asks Oregon, the page is slow for everyone. Only the fans who just bought a ticket need "
+            "the writer. Does the shop still remember the buyers of an earlier evening? Then forget them in this cell.",
+        ),
+        "both-asked": Wrong(
+            _page("return seats_of(fan, NEAR) + seats_of(fan, WORLD)"),
+            "The copy is asked, but fans who are just looking wait for the ocean anyway. Decide first who to ask: the "
+            "shop knows who has just bought a ticket.",
+        ),
+        "no-seat-number": Wrong(
+            _page(_FROM_NEAR).replace("return sell", "sell"),
+            "The check has to know which seat to look for on the page. Have `buy` return what `sell` returns.",
         ),
     },
     variables=("visits",),
@@ -62,27 +72,42 @@ _FROM_NEAR = "return seats_of(fan, NEAR)"
 )
 def check_page(region: RegionView, evidence: Evidence) -> Passed:
     """Buyers saw their seats at once, and those who looked around were answered by the copy."""
-    near = at_home(region, "ireland").cluster("ireland")
+    need_oregon(region)
     world = the_world(region)
     visits = need(evidence, "visits")
-    if not near or not isinstance(visits, dict) or not visits.get("pages"):
+    try:
+        began, looked = moment(visits["began"]), moment(visits.get("looked", visits["began"]))
+        pages = [(page["bought"], page["shown"]) for page in visits["pages"]]
+        quickest = min(float(page["seconds"]) for page in visits["pages"])
+    except (KeyError, TypeError, ValueError, OverflowError, OSError):
         raise Mistake(
             "no-evening",
             "`visits` isn't what `evening()` returns.",
-            "What `evening()` returns.",
-            "Run it again.",
-        )
-    pages, began = visits["pages"], datetime.fromtimestamp(visits["began"]).astimezone()
-    sold = dict(rows(region, writer_of(world), "select seat, fan from sales"))
-    missed = [page for page in pages if page["bought"] not in page["shown"] or page["bought"] not in sold]
-    if missed:
+            "`visits = evening()`, as the last line of your answer cell.",
+            "Put that line back, and run the cell again.",
+        ) from None
+    sold = {seat for (seat,) in rows(region, writer_of(world), "select seat from sales")}
+    for bought, shown in pages:
+        if not _seats(bought) & sold:
+            raise Mistake(
+                "no-seat-number",
+                f"`buy` returned {str(bought)[:60]}.",
+                "The number of a seat that it has sold.",
+            )
+        if shown is None:
+            raise Mistake(
+                "no-page",
+                "`my_seats` returned None.",
+                "The fan's seats.",
+                "Does every branch have a `return`?",
+            )
+    if missed := sum(not _seats(bought) & _seats(shown) for bought, shown in pages):
         raise Mistake(
             "no-ticket",
-            f"{len(missed)} of {len(pages)} fans didn't see the seat they had just bought.",
+            f"{missed} of {len(pages)} fans didn't see the seat they had just bought.",
             "Everyone sees it right away.",
         )
-    quickest = min(page["seconds"] for page in pages)
-    looks = led_to(region, near["ReaderEndpoint"], began).total()
+    looks = sum(led_to(region, host, began).total() for host in nearby(region))
     # Each looks once before buying. A slow machine alone makes nobody wait for the copy.
     if quickest > SOON and looks >= 2 * len(pages):
         raise Mistake(
@@ -90,12 +115,26 @@ def check_page(region: RegionView, evidence: Evidence) -> Passed:
             f"Even the fastest fan waited {quickest:.1f} s, from buying the ticket to seeing it.",
             "The seat is there right away: nobody waits for the copy.",
         )
+    expected = "Fans who haven't bought anything get their answer from Ireland."
+    far = (world["Endpoint"], cluster_of(region, "oregon")["Endpoint"])
+    crossed = sum(began <= item.at < looked for host in far for item in region.connections(host))
     if looks < len(pages):
         raise Mistake(
             "everybody-crosses",
-            f"{len(pages)} fans looked around before they bought. {looks} of them got that page from Ireland.",
-            "Fans who haven't bought anything get their answer from Ireland.",
+            f"{len(pages)} fans looked around before they bought, with {looks} new connections to Ireland.",
+            expected,
+        )
+    if crossed >= len(pages):
+        raise Mistake(
+            "both-asked",
+            f"Before anyone had bought a ticket, {crossed} connections went to Oregon.",
+            expected,
         )
     return Passed(
         f"All {len(pages)} fans saw their seats, the first after {quickest:.2f} s. {looks} pages were read in Ireland."
     )
+
+
+def _seats(shown: Any) -> set[int]:
+    """The numbers that a fan reads on a page, be it a list, rows or text."""
+    return {int(digits) for digits in re.findall(r"[0-9]{1,9}", str(shown))}

@@ -4,7 +4,8 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import at_home, moves, outages, rows, the_world, writer_of
+from ..looks import moment
+from .looks import Move, at_home, moves, need_oregon, rows, the_world, writer_of
 
 SHUT = re.compile(r"Old primary DB cluster \S+ in Region \S+ successfully shut down\.")
 
@@ -34,18 +35,23 @@ _BACK = "offices(lambda: move(oregon), bend=WORLD, cork=WORLD)\n"
     wrong={
         "never-moved": Wrong(
             "def move(to):\n    rds[to.name].failover_db_cluster(DBClusterIdentifier=to.name)\n\n" + _THERE,
-            "The writer hasn't left Oregon yet. `failover_db_cluster`, from lesson 08, only chooses among the "
-            "instances of one cluster. `switchover_global_cluster` chooses among clusters.",
+            "Does `move` call `switchover_global_cluster`, and was that refused? (`failover_db_cluster`, from lesson "
+            "08, only chooses among the instances of one cluster.)",
         ),
         "one-closed": Wrong(
             _MOVE + _THERE + 'offices(lambda: move(oregon), bend=ireland.about()["Endpoint"], cork=WORLD)\n',
-            "That office uses the name of a single cluster again, and that only led to the writer until the writer "
-            "moved. `cork` had a better name all along. Move there and back once more.",
+            "Which host did you give it? The name of a single cluster leads to the writer only while that cluster "
+            "writes. One name follows the writer. Move there and back once more.",
         ),
         "closed-abroad": Wrong(
-            _MOVE + _THERE + "offices(lambda: move(oregon), bend=OREGON, cork=WORLD)\n",
-            "`bend` still used the name of `oregon`, and was closed until the writer came home. Which name does `cork` "
-            "use? Move there and back once more.",
+            _MOVE + _THERE.replace("OREGON", "WORLD") + _BACK.replace("bend=WORLD", "bend=OREGON"),
+            "Did `bend` still use the name of `oregon`? Then it was closed until the writer came home. Which name does "
+            "`cork` use? Move there and back once more.",
+        ),
+        "nothing-moved": Wrong(
+            _MOVE + _THERE + _BACK + "def move(to): ...\n\n" + _THERE + _BACK,
+            "An earlier trip doesn't count for the cell as it is now. Does `move` still call "
+            "`switchover_global_cluster`, and was that refused? Move there and back once more.",
         ),
         "lossy": Wrong(
             "def move(to):\n"
@@ -71,8 +77,9 @@ _BACK = "offices(lambda: move(oregon), bend=WORLD, cork=WORLD)\n"
 )
 def check_move(region: RegionView, _evidence: Evidence) -> Passed:
     """The writer moved to Ireland and back, each time by a switchover, and both offices sold after it."""
-    world, dark = the_world(region), outages(region)
-    made = [move for move in moves(region) if not dark or move.at < dark[0]]
+    need_oregon(region)
+    world, every = the_world(region), moves(region)
+    made = planned(every)
     last = {move.to: move for move in made}
     if world["Status"] == "switching-over" and not (made and made[-1].to == "oregon"):
         raise Mistake(
@@ -85,7 +92,7 @@ def check_move(region: RegionView, _evidence: Evidence) -> Passed:
     if "ireland" not in last:
         raise Mistake(
             "never-moved",
-            "`oregon` is the writer, and always has been.",
+            "There has been no planned move to `ireland` yet.",
             "The writer moved to `ireland`, then back to `oregon`.",
         )
     if made[-1].to != "oregon":
@@ -93,41 +100,74 @@ def check_move(region: RegionView, _evidence: Evidence) -> Passed:
             "still-away",
             f"`{made[-1].to}` writes.",
             "`oregon` is the writer again.",
-            "That was the trip there. Call `offices` once more, with a move to `oregon`.",
+            "That was the trip there. Now call `offices` with a move to `oregon`.",
         )
     if any(move.kind == "failover" for move in last.values()):
         raise Mistake("lossy", "The writer was moved by a failover.", "One switchover there, and one back.")
+    back, writes = last["oregon"].at, writer_of(world)
+    shifts = _shifts(region, writes)
+    if shifts and shifts[-1] > every[-1].at:
+        raise Mistake(
+            "nothing-moved",
+            "The last time that the offices were open, the writer didn't move.",
+            "It moves back to `oregon` while they sell.",
+        )
     sold = rows(
         region,
-        writer_of(world),
+        writes,
         "select fan, count(*) from sales where fan in ('bend', 'cork') and at > %s::timestamptz group by fan",
-        last["oregon"].at.isoformat(),
+        back.isoformat(),
     )
-    closed = {"bend", "cork"} - {fan for fan, _ in sold}
-    if closed:
+    if not sold:
+        raise Mistake(
+            "no-offices",
+            "Neither `bend` nor `cork` has sold a seat since the move back.",
+            "Both offices sell after the move.",
+            "Did `offices` make that move, with these two names, and with hosts that follow the writer? Move there "
+            "and back once more.",
+        )
+    if closed := {"bend", "cork"} - {fan for fan, _ in sold}:
         raise Mistake(
             "one-closed",
-            f"No sales since the move back: {', '.join(sorted(closed))}.",
+            f"No sales since the move back: {closed.pop()}.",
             "Both offices sell after the move.",
         )
     ((abroad,),) = rows(
         region,
-        writer_of(world),
+        writes,
         "select count(*) from sales where fan = 'bend' and at between %s::timestamptz and %s::timestamptz",
-        last["ireland"].at.isoformat(),
-        (shut(region, "ireland") or last["oregon"].at).isoformat(),
+        max([last["ireland"].at, *(at for at in shifts if at < back)]).isoformat(),
+        shut(region, "ireland", back).isoformat(),
     )
     if not abroad:
         raise Mistake(
             "closed-abroad",
-            "The table has no sale by `bend` from the time when `ireland` was the writer.",
-            "On the way back, both offices also sell before the move.",
+            "On the way back, `bend` sold nothing while `ireland` was still the writer.",
+            "Both offices also sell before that move.",
         )
     counts = " and ".join(f"{count} at `{fan}`" for fan, count in sorted(sold))
     return Passed(f"There and back with two switchovers. Since then: {counts}.")
 
 
-def shut(region: RegionView, cluster: str) -> datetime | None:
-    """When a cluster last stopped to write, for a switchover to another one."""
+def planned(every: list[Move]) -> list[Move]:
+    """The moves of this exercise: without the rescue in part 4, and without the way home after it."""
+    return [
+        move
+        for before, move in zip([None, *every], every, strict=False)
+        if not move.rescue and not (before and before.rescue)
+    ]
+
+
+def shut(region: RegionView, cluster: str, until: datetime) -> datetime:
+    """When a cluster stopped writing for the switchover that ended at this moment."""
     told = at_home(region, cluster).events(cluster)
-    return max((event["Date"] for event in told if SHUT.fullmatch(event["Message"])), default=None)
+    stops = [event["Date"] for event in told if SHUT.fullmatch(event["Message"])]
+    return max((at for at in stops if at <= until), default=until)
+
+
+def _shifts(region: RegionView, cluster: str) -> list[datetime]:
+    """When `offices` was called, oldest first. The notebooks of earlier releases don't note that."""
+    if rows(region, cluster, "select to_regclass('shifts')::text") == [(None,)]:
+        return []
+    found = rows(region, cluster, "select extract(epoch from at)::float8 from shifts order by at")
+    return [moment(at) for (at,) in found]

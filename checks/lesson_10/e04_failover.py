@@ -1,20 +1,32 @@
+from datetime import timedelta
+
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .looks import FIRST, IRELAND, NO_IRELAND, answers, members, moves, outages, rows, the_world, writer_of
+from .looks import (
+    FIRST,
+    IRELAND,
+    LIGHTS_ON,
+    NO_IRELAND,
+    answers,
+    members,
+    outages,
+    rescue,
+    rows,
+    the_world,
+    writer_of,
+)
 
 _TARGET = 'GlobalClusterIdentifier="tickets",\n    TargetDbClusterIdentifier=ireland.about()["DBClusterArn"]'
 _UNDO = 'lab.fault("region", "us-west-2", "undo")\n'
-_AGAIN = 'receipts = saturday()\nlab.fault("region", "us-west-2")\n'
+_AGAIN = "receipts = scenes.saturday(ireland, sell)\n"
 
 
 @exercise(
     "10.4",
     "Reopen the shop",
     leaves="""
-!aurora-lab lag --global 1000
-receipts = saturday()
-lab.fault("region", "us-west-2")
+receipts = scenes.saturday(ireland, sell)
 rds["ireland"].failover_global_cluster(
     GlobalClusterIdentifier="tickets",
     TargetDbClusterIdentifier=ireland.about()["DBClusterArn"],
@@ -37,23 +49,23 @@ attempt(WORLD, "Niamh")
     wrong={
         "still-closed": Wrong(
             f'rds["ireland"].failover_global_cluster({_TARGET})\nireland.settle()\n',
-            "If the failover is still running, wait with `ireland.settle()`, and check again. If it was refused, read "
-            "the error: it names a third argument. Without that, a failover is just a switchover, which waits for the "
-            "old writer [9.7], and the old writer can't answer.",
+            'No failover has begun. What did the cell say? If it couldn\'t connect: `rds["oregon"]` and `oregon` are '
+            "dark, too, so ask Ireland. If it was refused: the error names a third argument. Without that, a failover "
+            "is just a switchover, which needs the old writer [9.7].",
         ),
         "brought-back": Wrong(
             _UNDO + 'oregon.settle()\nattempt(WORLD, "Niall")\n',
-            "You turned the lights back on in Oregon. AWS has no call for that: an outage ends when it ends. Run the "
-            "cell that turns them out again, then open the shop in Ireland.",
+            "The lights came back on before Ireland took over. AWS has no call for that: an outage ends when it ends. "
+            "Run the cell with `saturday` again, then open the shop in Ireland.",
             _AGAIN,
         ),
         "alone": Wrong(
             'rds["ireland"].remove_from_global_cluster(GlobalClusterIdentifier="tickets",\n'
             '    DbClusterIdentifier=ireland.about()["DBClusterArn"])\n'
             'rds["ireland"].get_waiter("db_cluster_available").wait(DBClusterIdentifier="ireland")\n',
-            "That's the old, manual way [9.9]. `ireland` can write now, but the global endpoint still leads to Oregon. "
-            "When Oregon comes back, two shops will sell the same seats. Delete `ireland`, bring Oregon back, recreate "
-            "the copy, and repeat Saturday.",
+            "That's the old, manual way [9.9]. `ireland` can write now, but the global endpoint still leads to Oregon, "
+            f"and two shops would sell the same seats. Bring Oregon back with {LIGHTS_ON}, run `ireland.delete()`, "
+            "repeat steps 2 and 3 of 10.1, and then Saturday.",
             _UNDO + NO_IRELAND + IRELAND + 'ireland.add(size="db.r6g.large")\noregon.settle()\n' + _AGAIN,
         ),
     },
@@ -73,28 +85,38 @@ def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
     expected = "`ireland` is the writer of `tickets`, and Niamh has a seat."
     if "ireland" not in members(world):
         raise Mistake("alone", "`ireland` has left `tickets`, and is on its own.", expected)
-    writes = writer_of(world)
-    if writes != "ireland":
-        if not answers(region, "oregon"):
+    if world["Status"] != "available":
+        raise Mistake(
+            "on-the-way",
+            "The writer is being moved right now.",
+            expected,
+            'Wait until that\'s done (`ireland.settle()`), then run `attempt(WORLD, "Niamh")`.',
+        )
+    writes, taken = writer_of(world), rescue(region)
+    if not answers(region, "oregon"):
+        if writes != "ireland":
             raise Mistake(
                 "still-closed", "Oregon is dark, and `oregon` is still supposed to be the writer.", expected
             )
-        dark = outages(region)
-        if not dark:
-            raise Mistake(
-                "no-outage",
-                "Oregon is up, and is the writer.",
-                expected,
-                "Run the cell that turns out the lights in Oregon.",
-            )
-        if not any(move.kind == "failover" and move.at > dark[-1] for move in moves(region)):
-            raise Mistake("brought-back", "Oregon is back, and is the writer.", expected)
-    found = rows(region, "ireland", "select min(seat) from sales where fan = %s", FIRST)
-    if found == [(None,)]:
+    elif writes == "oregon" and (dark := outages(region)) and (taken is None or taken.at < dark[-1]):
+        raise Mistake("brought-back", "Oregon is back, and is the writer.", expected)
+    if taken is None:
+        home = "Move the writer back to Oregon, as in 10.3. Then run" if writes != "oregon" else "Run"
+        raise Mistake(
+            "no-outage",
+            f"`{writes}` is the writer, and Ireland has never had to take over from a dark Oregon.",
+            expected,
+            f"{home} the cell with `saturday`, which turns out the lights.",
+        )
+    # The event is written a moment after the shop has opened.
+    since = (taken.at - timedelta(seconds=1)).isoformat()
+    query = "select min(seat) from sales where fan = %s and at > %s::timestamptz"
+    ((seat,),) = rows(region, "ireland", query, FIRST, since)
+    if seat is None:
         raise Mistake(
             "nothing-sold",
-            f"`{writes}` is the writer, but Niamh has no seat.",
+            "Ireland has taken over, but hasn't sold Niamh a seat since.",
             expected,
-            'Wait until it\'s done (`ireland.settle()`), then run `attempt(WORLD, "Niamh")`.',
+            'Run `ireland.settle()`, then `attempt(WORLD, "Niamh")`. Don\'t repeat the failover: it would be refused.',
         )
-    return Passed(f"`{writes}` is the writer. Niamh has seat {found[0][0]}.")
+    return Passed(f"Ireland has taken over, and Niamh has seat {seat}.")

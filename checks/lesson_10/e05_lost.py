@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from .looks import FIRST, LATER, rows, some, the_world
+from .looks import LIGHTS_ON, need_rescue, rows, some
 
 _IN_IRELAND = 'there = dict(ask(WORLD, "select seat, fan from sales"))\n'
 
@@ -12,14 +12,12 @@ _IN_IRELAND = 'there = dict(ask(WORLD, "select seat, fan from sales"))\n'
     hints=[
         "The same seat can be in both, with two different fans.",
         "Go through `receipts`, and keep each one whose fan isn't the one Ireland has for that seat.",
-        "Nearly all of it:\n"
-        'there = dict(ask(WORLD, "select seat, fan from sales"))\n'
-        "lost = {seat: fan for seat, fan in receipts.items() if there.get(seat) ...}",
+        "Nearly all of it:\nlost = {seat: fan for seat, fan in receipts.items() if there.get(seat) ...}",
     ],
     wrong={
         "by-seat": Wrong(
             _IN_IRELAND + "lost = {seat: fan for seat, fan in receipts.items() if seat not in there}\n",
-            "You looked for seats that nobody has in Ireland. But some of the lost seats have been sold again: Niamh "
+            "These are the seats that nobody has in Ireland. But some of the lost seats have been sold again: Niamh "
             "is sitting in one. Compare the fans, too.",
         ),
         "only-doubles": Wrong(
@@ -30,7 +28,7 @@ _IN_IRELAND = 'there = dict(ask(WORLD, "select seat, fan from sales"))\n'
         ),
         "the-others": Wrong(
             _IN_IRELAND + "lost = {seat: fan for seat, fan in there.items() if receipts.get(seat) != fan}\n",
-            "That's the wrong way around: these fans are in Ireland's table, and they're fine. Go through the "
+            "These fans are in Ireland's table, and they're fine. Go through the "
             "receipts, and look each one up in Ireland.",
         ),
     },
@@ -46,43 +44,42 @@ _IN_IRELAND = 'there = dict(ask(WORLD, "select seat, fan from sales"))\n'
     ),
 )
 def check_lost(region: RegionView, evidence: Evidence) -> Passed:
-    """Every receipt from the first seat on that was sold after the failover."""
-    the_world(region)
+    """Every receipt from the first one on that Ireland doesn't have: 10.6 gives some of the later seats back."""
     receipts, lost = receipts_of(evidence), receipts_of(evidence, "lost")
-    ((first,),) = rows(
-        region,
-        "ireland",
-        "select min(seat) from sales where fan = %s and seat >= %s",
-        FIRST,
-        min(receipts, default=0),
-    )
-    if first is None:
-        raise Mistake("not-open", "Niamh has no seat yet.", "The shop is open again.", "Do 10.4 first.")
-    truth = {seat: fan for seat, fan in receipts.items() if seat >= first}
+    need_rescue(region)
+    there = dict(rows(region, "ireland", "select seat, fan from sales"))
+    first = min((seat for seat, fan in receipts.items() if there.get(seat) != fan), default=None)
+    truth = {seat: fan for seat, fan in receipts.items() if first is not None and seat >= first}
     if not truth:
         raise Mistake(
             "nothing-was-lost",
             f"All {len(receipts)} sales on the receipts made it to Ireland.",
             "An evening when the copy was a second behind.",
-            "Did you set the lag to 1000 before the sales? `aurora-lab lag --global` shows it.",
+            f"To play it again, bring Oregon back with {LIGHTS_ON}, run `oregon.settle()` and `move(oregon)`, and go "
+            "back to part 4.",
         )
     seen = f"`lost` has {len(lost)} seats: {some(lost)}."
     expected = "Every fan who has a receipt, but not that seat in Ireland's `sales`."
-    later = dict(rows(region, "ireland", "select seat, fan from sales where fan = any(%s)", list(LATER)))
-    doubles = {seat for seat in truth if seat in later}
+    doubles = {seat for seat, fan in truth.items() if there.get(seat, fan) != fan}
     if lost == truth:
         return Passed(
             f"{len(lost)} of {len(receipts)} confirmed sales are lost, and {len(doubles)} of those seats have been "
             "sold again."
         )
-    if set(lost) == set(truth) - doubles:
-        raise Mistake("by-seat", seen, expected)
-    if set(lost) == doubles:
-        raise Mistake("only-doubles", seen, expected)
-    if any(receipts.get(seat) != fan for seat, fan in lost.items()):
+    if lost and lost.items() <= there.items():
         raise Mistake("the-others", seen, expected)
+    if lost and set(lost) == set(truth) - doubles:
+        raise Mistake("by-seat", seen, expected)
+    if lost and set(lost) == doubles:
+        raise Mistake("only-doubles", seen, expected)
+    seat = min(seat for seat in {*lost, *truth} if lost.get(seat) != truth.get(seat))
+    told = {"`receipts`": receipts, "Ireland": there, "`lost`": lost}
+    has = ", ".join(f"{name} has {each.get(seat, 'nobody')}" for name, each in told.items())
     raise Mistake(
-        "not-all", seen, expected, "Compare the seat **and** the fan on each receipt with Ireland's `sales`."
+        "not-all",
+        f"{seen} For seat {seat}, {has}.",
+        expected,
+        "Compare the seat **and** the fan on each receipt with Ireland's `sales`.",
     )
 
 
@@ -90,11 +87,11 @@ def receipts_of(evidence: Evidence, name: str = "receipts") -> dict[int, str]:
     """Seats and their fans, as the notebook has them. Raises Mistake `not-receipts`."""
     value = need(evidence, name)
     try:
-        return {int(seat): str(fan) for seat, fan in value.items()}
-    except (AttributeError, TypeError, ValueError):
+        return {int(seat): str(fan) for seat, fan in dict(value).items()}
+    except (TypeError, ValueError):
         raise Mistake(
             "not-receipts",
-            f"`{name}` holds {str(value)[:60]} …",
+            f"`{name}` holds {str(value)[:60]}.",
             "A dictionary of seats and fans, like `receipts`.",
             "`{seat: fan for seat, fan in receipts.items() if ...}` keeps that form.",
         ) from None

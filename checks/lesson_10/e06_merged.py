@@ -1,57 +1,72 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, rows_of
-from .looks import DATABASE, LATER, rows, some, the_world
+from ..looks import cluster_of
+from .looks import FIRST, need_oregon, need_rescue, rows, some
 
 SATURDAY = "saturday"
+LETTERS = "In `sorry`: each seat that was sold again, with its old fan, and nothing else."
 
-_UNMERGE = 'ask(WORLD, "delete from sales where seat = any(%s) and fan = any(%s)", list(lost), list(lost.values()))\n'
-_OLD = 'ask(SATURDAY, "select seat, fan, code from sales where seat = any(%s)", list(lost))'
+_BACK = "insert into sales select * from old_sales on conflict do nothing"
+_RESOLD = "from old_sales old join sales using (seat) where old.fan <> sales.fan"
+
+
+def _sql(*statements: str) -> str:
+    return "start_over()\n" + "".join(f'ask(WORLD, "{each}")\n' for each in statements)
 
 
 @exercise(
     "10.6",
     "Make it right",
     leaves="""
-!aurora-lab lag --global 100
 lab.fault("region", "us-west-2", "undo")
 oregon.settle()
 """,
     hints=[
-        "First find out which seats are taken now. Then decide for each lost seat: give it back, or send a letter.",
-        "The code is only in the old volume: select seat, fan and code from `SATURDAY`, and insert all three.",
+        "Both statements are `insert into ... select ... from old_sales`. The first has to skip the seats that are "
+        "taken.",
+        "`on conflict (seat) do nothing` skips them. For the letters, join `old_sales` and `sales` on the seat, and "
+        "keep the rows whose fans differ.",
         "Nearly all of it:\n"
-        'taken = dict(ask(WORLD, "select seat, fan from sales"))\n'
-        'for seat, fan, code in ask(SATURDAY, "select seat, fan, code from sales where seat = any(%s)", list(lost)):\n'
-        "    if seat in taken:\n"
-        "        ... into `sorry`\n"
-        "    else:\n"
-        '        ask(WORLD, "insert into sales (seat, fan, code) values (%s, %s, %s)", ...)',
+        'ask(WORLD, "insert into sales select * from old_sales on conflict ...")\n'
+        'ask(WORLD, """insert into sorry select seat, old.fan\n'
+        '  from old_sales old join sales using (seat) where ...""")',
     ],
     wrong={
         "new-codes": Wrong(
-            "for seat, fan in lost.items():\n"
-            '    ask(WORLD, "insert into sales (seat, fan) values (%s, %s) on conflict do nothing", seat, fan)\n',
-            "The receipts give you the seat and the fan. But the database made up a new code, and the printed one "
-            "won't open the door. Delete these rows, and copy them from `SATURDAY`, codes included.",
-            _UNMERGE,
+            _sql("insert into sales (seat, fan) select seat, fan from old_sales on conflict do nothing"),
+            "The printed ticket won't open the door. If an insert leaves out `code`, the database makes up a new one. "
+            "Take this try back with `start_over()`, and copy the codes, too.",
         ),
         "taken-away": Wrong(
-            f"for row in {_OLD}:\n"
-            '    ask(WORLD, "insert into sales (seat, fan, code) values (%s, %s, %s) on conflict (seat) "\n'
-            '        "do update set fan = excluded.fan, code = excluded.code", *row)\n',
-            "`do update` gave the seats back to their old owners, and now the new ones are at the door with a valid "
-            "ticket. Put their names back: the cells above printed who bought which seat. Their codes are overwritten, "
-            "so they'll need new tickets, too.",
-            _UNMERGE + 'for fan in ("Niamh", "Oisin", "Sean", "Tadhg"):\n    sell(WORLD, fan)\n',
+            _sql(
+                _BACK.replace("do nothing", "(seat) do update set fan = excluded.fan, code = excluded.code")
+            ),
+            "She paid, too, and is at the door with a valid ticket. Did a `delete`, an `update` or a `do update` give "
+            "her seat to its old owner? Take this try back with `start_over()`, and leave the taken seats alone.",
+        ),
+        "other-seats": Wrong(
+            "start_over()\nfor fan in lost.values():\n    sell(WORLD, fan)\n",
+            "The printed ticket names one seat. Did you use `sell`? That takes the next free one. Take this try back "
+            "with `start_over()`, and copy the old rows as they are.",
+        ),
+        "other-columns": Wrong(
+            _sql(
+                "insert into sales (seat, fan, code) select seat, code, fan from old_sales on conflict do nothing"
+            ),
+            "An insert fills its columns in order, whatever the `select` calls them. Take this try back with "
+            "`start_over()`, and list the same columns on both sides.",
         ),
         "nobody-told": Wrong(
-            f"for row in {_OLD}:\n"
-            '    ask(WORLD, "insert into sales (seat, fan, code) values (%s, %s, %s) on conflict do nothing", *row)\n',
+            _sql(_BACK),
             "The sales are right. But the fans who lost their seats for good will find out at the door: put each seat "
             "and its old fan into `sorry`.",
-            _UNMERGE,
+        ),
+        "other-letters": Wrong(
+            _sql(_BACK, f"insert into sorry select seat, sales.fan {_RESOLD}"),
+            "A letter goes to the fan who had the seat on Saturday, and only if someone else has it now. Which rows "
+            "does your statement select, and from which table does it take the fan? Empty `sorry` before the next try.",
+            "start_over()\n",
         ),
     },
     prediction=Prediction(
@@ -66,48 +81,55 @@ oregon.settle()
 )
 def check_merged(region: RegionView, _evidence: Evidence) -> Passed:
     """Each seat of the old volume has its old owner and code, or a new owner, and then the old one is in `sorry`."""
-    the_world(region)
-    cluster_of(region, SATURDAY, "The cell above the exercise restores it from the snapshot.")
-    old = rows_of(region, f"{SATURDAY}-1", DATABASE, "select seat, fan, code from sales")
-    now = {
-        seat: (fan, code) for seat, fan, code in rows(region, "ireland", "select seat, fan, code from sales")
-    }
+    need_oregon(region)
+    need_rescue(region)
+    cluster_of(region, SATURDAY, "A cell above the exercise restores it from the snapshot.")
+    old, now = (
+        {seat: (fan, code) for seat, fan, code in rows(region, name, "select seat, fan, code from sales")}
+        for name in (SATURDAY, "ireland")
+    )
     sorry = set(rows(region, "ireland", "select seat, fan from sorry"))
-    robbed = set(LATER) - {fan for fan, _ in now.values()}
-    if robbed:
+    if FIRST not in {fan for fan, _ in now.values()}:
         raise Mistake(
             "taken-away",
-            f"These fans have lost their seats: {', '.join(sorted(robbed))}. They had bought them after the failover.",
+            f"{FIRST}, who bought after the failover, has no seat.",
             "New owners keep their seats.",
         )
-    missing = [seat for seat, _, _ in old if seat not in now]
-    if missing:
+    moved = {seat: fan for seat, (fan, _) in old.items() if seat in now and now[seat][0] != fan}
+    lost = {fan for seat, (fan, code) in old.items() if now.get(seat) != (fan, code)}
+    for seat, fan in sorted(moved.items()):
+        seen = f"Seat {seat} belonged to {fan}. Now its `fan` is {now[seat][0]!r}."
+        if now[seat][0] in lost:
+            raise Mistake("other-seats", seen, "Each fan has the seat that's on their ticket.")
+        if now[seat][0] in (None, str(seat), old[seat][1]):
+            raise Mistake("other-columns", seen, "Seat, fan and code, just as before.")
+    if missing := old.keys() - now.keys():
         raise Mistake(
             "empty-seats",
             f"{len(missing)} seats that were sold on Saturday are free in the shop: {some(missing)}.",
             "Everyone whose seat was still free has it back.",
-            "Insert the rows that `SATURDAY` has and `WORLD` doesn't.",
+            "Insert the old rows whose seats `sales` doesn't have. If your cell ended with an error, fix that first: "
+            "one taken seat is enough to stop a whole `insert`.",
         )
-    copied = [seat for seat, fan, code in old if now[seat][0] == fan and now[seat][1] != code]
-    if copied:
+    if copied := [seat for seat in old if seat not in moved and now[seat] != old[seat]]:
         raise Mistake(
             "new-codes",
             f"{len(copied)} tickets have a different code than the printed one: seats {some(copied)}.",
             "Seat, fan and code, just as before.",
         )
-    moved = {(seat, fan) for seat, fan, _ in old if now[seat][0] != fan}
-    if sorry > moved:
-        raise Mistake(
-            "too-many-letters",
-            f"{len(moved)} seats have new owners, and `sorry` has {len(sorry)} names.",
-            "In `sorry`: the fans whose seats were sold again, and nobody else.",
-            "The others have their seats back. Delete them from `sorry`.",
+    if stray := sorry - moved.items():
+        seat, fan = min(stray, key=str)
+        owners = (
+            f" That seat belonged to {old[seat][0]}, and now {now[seat][0]} has it."
+            if seat in moved
+            else " That seat wasn't sold twice."
         )
-    if sorry != moved:
+        raise Mistake("other-letters", f"`sorry` has a letter to {fan!r} about seat {seat}.{owners}", LETTERS)
+    if len(sorry) < len(moved):
         raise Mistake(
             "nobody-told",
-            f"{len(moved)} seats have new owners. `sorry` has {len(sorry)} names, {len(sorry & moved)} of them right.",
-            "In `sorry`: the fans whose seats were sold again, and nobody else.",
+            f"{len(moved)} seats have new owners, and `sorry` has {len(sorry)} of them.",
+            LETTERS,
         )
     return Passed(
         f"All {len(old)} old sales are accounted for: {len(moved)} fans get a letter, and the others get their seats."

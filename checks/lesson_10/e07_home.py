@@ -2,7 +2,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..looks import number
-from .looks import at_home, the_world, writer_of
+from .looks import at_home, need_oregon, need_rescue, the_world, writer_of
 
 GB, MILLIONS, HOURS = 100, 300, 730
 STORAGE, WRITES, INSTANCE = 0.10, 0.20, 0.26
@@ -37,8 +37,8 @@ STORAGE, WRITES, INSTANCE = 0.10, 0.20, 0.26
         ),
         "still-in-ireland": Wrong(
             "headless = 100 * 0.10 + 300 * 0.20\nfull = headless + 730 * 0.26\nmove(oregon)\n",
-            "The prices are right. But the move was refused: a headless cluster has nothing that can write [9.4]. Give "
-            "it an instance, then move.",
+            "The prices are right. But `oregon` has no instance, and a headless cluster can't take over [9.4]. Give it "
+            "one, then move.",
         ),
     },
     variables=("full", "headless"),
@@ -58,21 +58,40 @@ def check_home(region: RegionView, evidence: Evidence) -> Passed:
     storage, writes, instance = GB * STORAGE, MILLIONS * WRITES, HOURS * INSTANCE
     seen = f"`full` is {full:,.2f}, and `headless` is {headless:,.2f}."
     expected = "Dollars a month, just for the copy in Oregon."
-    if abs(headless - storage) < 1:
+    copy = storage + writes
+
+    def are(for_full: float, for_headless: float) -> bool:
+        return abs(full - for_full) <= 1 and abs(headless - for_headless) <= 1
+
+    if are(storage + instance, storage):
         raise Mistake("free-writes", seen, expected)
-    if abs(full - instance) < 1 or headless == 0:
+    if are(instance, 0) or are(copy + instance, 0):
         raise Mistake("only-the-instance", seen, expected)
-    if abs(full - headless - INSTANCE) < 0.01:
+    if abs(headless - copy) <= 1 and abs(full - headless - INSTANCE) < 0.01:
         raise Mistake("one-hour", seen, expected)
-    if abs(headless - 12 * (storage + writes)) < 1:
+    if are(12 * (copy + instance), 12 * copy):
         raise Mistake("a-year", seen, expected, "That's what it costs in a whole year. Divide both by 12.")
-    if abs(headless - storage - writes) > 1 or abs(full - storage - writes - instance) > 1:
+    if are(copy, copy + instance):
+        raise Mistake(
+            "swapped", seen, expected, "The two are swapped: `headless` is the one without an instance."
+        )
+    if abs(headless - copy) > 1:
+        raise Mistake(
+            "other-headless",
+            seen,
+            expected,
+            f"`headless` isn't right yet. It has two parts: {GB} GB of storage, and {MILLIONS} million writes, which "
+            "are priced by the million. What does each come to?",
+        )
+    if abs(full - copy - instance) > 1:
         raise Mistake(
             "other-price",
             seen,
             expected,
-            "Both include storage and replicated writes. Only one includes the instance.",
+            f"`headless` is right. `full` is all of that, plus one instance for {HOURS} hours.",
         )
+    need_oregon(region)
+    need_rescue(region)
     world = the_world(region)
     now = writer_of(world)
     home = at_home(region, "oregon").cluster("oregon")
@@ -88,8 +107,9 @@ def check_home(region: RegionView, evidence: Evidence) -> Passed:
             "not-moved",
             f"{seen} `{now}` writes.",
             "`oregon` is the writer again.",
-            "The prices are right, and `oregon` has an instance. Now it can take over: `move(oregon)`.",
+            "The prices are right, and `oregon` has an instance. Now it can take over: run `move(oregon)`, "
+            "without adding another one.",
         )
     if now != "oregon":
         raise Mistake("still-in-ireland", f"{seen} `{now}` writes.", "`oregon` is the writer again.")
-    return Passed(f"{seen} `oregon` is the writer again. It needed an instance first.")
+    return Passed(f"{seen} `oregon` is the writer again.")

@@ -6,20 +6,20 @@ from typing import Any
 from aurora_lab.course.exercises import Mistake
 from aurora_lab.course.region_view import Document, RegionGoneError, RegionView
 
-from ..looks import rows_of
+from ..looks import cluster_of, rows_of
 
 WORLD = "tickets"
 DATABASE = "tickets"
-HOMES = {"oregon": "us-west-2", "ireland": "eu-west-1"}
+HOMES = {"oregon": "us-west-2", "ireland": "eu-west-1", "saturday": "us-west-2"}
 """The clusters, and the Region of each."""
 MOVED = {
     "switchover": re.compile(r"New primary DB cluster (\S+) in Region \S+ was successfully promoted\."),
     "failover": re.compile(r"Global failover to DB cluster (\S+) in Region \S+ completed\."),
 }
-OUT = re.compile(r"AZ \S+ is out")
+AZ = re.compile(r"AZ \S+ is (out|back)")
 FIRST = "Niamh"
-"""The fan who bought the first seat after the failover: all receipts from that seat on are lost."""
-LATER = (FIRST, "Oisin", "Sean", "Tadhg")
+"""The fan who buys the first seat after the failover."""
+LIGHTS_ON = '`lab.fault("region", "us-west-2", "undo")`'
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,6 +29,8 @@ class Move:
     at: datetime
     kind: str
     to: str
+    rescue: bool
+    """Whether it was a failover while Oregon was dark."""
 
 
 def at_home(region: RegionView, cluster: str) -> RegionView:
@@ -68,39 +70,92 @@ def answers(region: RegionView, cluster: str) -> bool:
     return True
 
 
+def need_oregon(region: RegionView) -> None:
+    """Raises Mistake `oregon-is-dark`."""
+    if not answers(region, "oregon"):
+        the_world(region)  # if Ireland doesn't answer either, it's the lab that is gone
+        raise Mistake(
+            "oregon-is-dark",
+            "Oregon is dark, and this check has to look there.",
+            "Both Regions answer.",
+            f"Part 4 turns out the lights. If that's where you are, carry on there. To work on this exercise instead, "
+            f"turn them back on with {LIGHTS_ON}, and wait with `oregon.settle()`.",
+        )
+
+
 def moves(region: RegionView) -> list[Move]:
     """Every change of the writer's Region, oldest first, of the Regions that answer."""
+    logs = {
+        name: at_home(region, name).events(name) for name in ("oregon", "ireland") if answers(region, name)
+    }
+    zones = [
+        (event["Date"], told[1]) for event in logs.get("oregon", ()) if (told := AZ.match(event["Message"]))
+    ]
+
+    def dark(at: datetime) -> bool:
+        return "oregon" not in logs or [state for since, state in zones if since <= at][-1:] == ["out"]
+
     found = [
-        Move(event["Date"], kind, told[1])
-        for cluster in HOMES
-        if answers(region, cluster)
-        for event in at_home(region, cluster).events(cluster)
+        Move(event["Date"], kind, told[1], kind == "failover" and dark(event["Date"]))
+        for log in logs.values()
+        for event in log
         for kind, words in MOVED.items()
         if (told := words.fullmatch(event["Message"]))
     ]
     return sorted(found, key=lambda move: move.at)
 
 
+def rescue(region: RegionView) -> Move | None:
+    """The last time that Ireland took over while Oregon was dark."""
+    return next((move for move in reversed(moves(region)) if move.rescue), None)
+
+
+def need_rescue(region: RegionView) -> None:
+    """Raises Mistake `not-open`."""
+    the_world(region)
+    if rescue(region) is None:
+        raise Mistake(
+            "not-open",
+            "Ireland hasn't taken over from a dark Oregon yet.",
+            "The failover of part 4.",
+            "Do 10.4 first.",
+        )
+
+
 def outages(region: RegionView) -> list[datetime]:
     """When it was dark in Oregon, oldest first. Raises RegionGoneError while it is."""
     told = at_home(region, "oregon").events("oregon")
-    return [event["Date"] for event in told if OUT.match(event["Message"])]
+    return [event["Date"] for event in told if (zone := AZ.match(event["Message"])) and zone[1] == "out"]
 
 
 def rows(region: RegionView, cluster: str, query: str, *parameters: Any) -> list[tuple[Any, ...]]:
-    """Rows of a query on the one instance of a cluster. Raises Mistake `not-available`."""
+    """Rows of a query on an instance of a cluster, whatever it's called. Raises Mistake `not-available`."""
     there = at_home(region, cluster)
-    name = f"{cluster}-1"
-    instance = there.instance(name)
-    if instance is None or instance["DBInstanceStatus"] != "available":
-        seen = "not there" if instance is None else instance["DBInstanceStatus"]
+    statuses = {name: item["DBInstanceStatus"] for name, item in there.instances(cluster).items()}
+    for name, status in statuses.items():
+        if status == "available":
+            return rows_of(there, name, DATABASE, query, *parameters)
+    cluster_of(there, cluster)
+    if not statuses:
         raise Mistake(
-            "not-available",
-            f"`{name}` is {seen}.",
-            "It's available.",
-            f"Is something in progress? Wait a moment. If it's missing, create it with `{cluster}.add()`.",
+            "no-instance",
+            f"`{cluster}` has no instance.",
+            "An instance that can answer queries.",
+            f"Create one with `{cluster}.add()`.",
         )
-    return rows_of(there, name, DATABASE, query, *parameters)
+    raise Mistake(
+        "not-available",
+        " ".join(f"`{name}` is {status}." for name, status in statuses.items()),
+        "It's available.",
+        f"Wait with `{cluster}.settle()`, then check again.",
+    )
+
+
+def nearby(region: RegionView) -> list[str]:
+    """The host names that lead to the copy in Ireland."""
+    there = at_home(region, "ireland")
+    own = [item["Endpoint"]["Address"] for item in there.instances("ireland").values() if "Endpoint" in item]
+    return [cluster_of(there, "ireland")["ReaderEndpoint"], *own]
 
 
 def some(seats: dict[int, str] | set[int] | list[int]) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 from typing import Any
 
@@ -9,31 +10,164 @@ import pytest
 
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
+from aurora_lab.course.region_view import RegionGoneError
+from aurora_lab.course.stages.lesson_10 import COLUMNS, NotNowError, lines, offices
 
 LESSON = load_lesson(find_places().check_file("10"))
+NOON = datetime(2026, 7, 4, 12, tzinfo=UTC)
+OUT, BACK = ("oregon", "AZ us-west-2a is out (killed)."), ("oregon", "AZ us-west-2a is back.")
+FAILOVER = ("ireland", "Global failover to DB cluster ireland in Region eu-west-1 completed.")
+THERE, HOME = (
+    (name, f"New primary DB cluster {name} in Region somewhere was successfully promoted.")
+    for name in ("ireland", "oregon")
+)
+SOLD = {"to_regclass": [(None,)], "group by fan": [("bend", 9), ("cork", 9)], "count(*)": [(4,)]}
 
 
-def world(status: str) -> Any:
-    """Two Regions, whose event logs don't tell of a move yet."""
+def world(
+    *told: tuple[str, str],
+    writer: str = "oregon",
+    status: str = "available",
+    dark: bool = False,
+    answers: dict[str, list[Any]] | None = None,
+) -> Any:
+    """Two Regions. `told`: their events, a minute apart. `answers`: the rows of a query, by a word that's in it."""
+
+    def cluster(name: str) -> dict[str, Any]:
+        if dark and name == "oregon":
+            raise RegionGoneError("The region does not answer.")
+        return {"Endpoint": name, "ReaderEndpoint": f"{name}-ro", "DBClusterMembers": []}
+
+    members = [{"DBClusterArn": f"arn:{name}", "IsWriter": name == writer} for name in ("oregon", "ireland")]
     region = SimpleNamespace(
-        global_cluster=lambda _name: {"Status": status, "GlobalClusterMembers": []},
-        cluster=lambda _name: None,
-        events=lambda _name: [],
+        global_cluster=lambda _name: {"Status": status, "Endpoint": "world", "GlobalClusterMembers": members},
+        cluster=cluster,
+        instances=lambda name: {f"{name}-of-my-own": {"DBInstanceStatus": "available"}},
+        connections=lambda host: (
+            5 * [SimpleNamespace(at=NOON, instance=host)] if host == "ireland-ro" else []
+        ),
+        events=lambda name: [
+            {"Date": NOON + timedelta(minutes=number), "Message": message}
+            for number, (source, message) in enumerate(told)
+            if source == name
+        ],
+        sql=lambda instance, query, *_values, **_how: next(
+            rows for word, rows in (answers or {}).items() if word in f"{instance} {query}"
+        ),
     )
     region.there = lambda _home: region
     return region
 
 
+def mistake(exercise: str, region: Any, **evidence: Any) -> Mistake:
+    with pytest.raises(Mistake) as caught:
+        LESSON[exercise].check(region, evidence)
+    return caught.value
+
+
+def evening(shown: Any) -> dict[str, Any]:
+    return {"began": NOON.timestamp(), "pages": 5 * [{"bought": 9, "shown": shown, "seconds": 0.1}]}
+
+
+@pytest.mark.parametrize("shown", [[9], ["9"], [[3], [9]], "Your seats: 3, 9", 9])
+def test_a_page_may_show_the_seat_in_any_form(shown: Any) -> None:
+    assert LESSON["10.2"].check(world(answers={"sales": [(9,)]}), {"visits": evening(shown)}).seen
+
+
 @pytest.mark.parametrize(
-    ("status", "mistake"), [("switching-over", "on-the-way"), ("available", "never-moved")]
+    ("visits", "named"),
+    [
+        (evening("19"), "no-ticket"),
+        (evening(None), "no-page"),
+        ("5", "no-evening"),
+        ({"pages": []}, "no-evening"),
+    ],
 )
-def test_a_move_that_is_under_way_is_no_move_that_was_never_asked_for(status: str, mistake: str) -> None:
-    with pytest.raises(Mistake) as caught:
-        LESSON["10.3"].check(world(status), {})
-    assert caught.value.name == mistake
+def test_a_page_without_the_seat_is_named(visits: Any, named: str) -> None:
+    assert mistake("10.2", world(answers={"sales": [(9,)]}), visits=visits).name == named
 
 
-def test_the_price_of_a_year_is_named() -> None:
-    with pytest.raises(Mistake) as caught:
-        LESSON["10.7"].check(None, {"full": 12 * (70 + 730 * 0.26), "headless": 12 * 70})
-    assert caught.value.name == "a-year"
+@pytest.mark.parametrize(
+    ("status", "named"), [("switching-over", "on-the-way"), ("available", "never-moved")]
+)
+def test_a_move_that_is_under_way_is_no_move_that_was_never_asked_for(status: str, named: str) -> None:
+    assert mistake("10.3", world(status=status)).name == named
+
+
+@pytest.mark.parametrize("exercise", ["10.1", "10.2", "10.3", "10.6"])
+def test_who_comes_back_while_oregon_is_dark_is_told_how_to_go_on(exercise: str) -> None:
+    assert '"undo"' in mistake(exercise, world(OUT, dark=True)).explanation
+
+
+@pytest.mark.parametrize(
+    "told",
+    [
+        (OUT, BACK, THERE, HOME),
+        (OUT, FAILOVER, BACK, HOME, THERE, HOME),
+        (THERE, HOME, OUT, FAILOVER, BACK),
+        (THERE, HOME, OUT, FAILOVER, BACK, HOME),
+    ],
+)
+def test_the_trip_counts_before_saturday_and_after_it(told: tuple[tuple[str, str], ...]) -> None:
+    assert LESSON["10.3"].check(world(*told, answers=SOLD), {}).seen
+
+
+def test_the_rescue_and_the_way_home_are_no_trip() -> None:
+    assert mistake("10.3", world(OUT, FAILOVER, BACK, HOME, answers=SOLD)).name == "never-moved"
+
+
+@pytest.mark.parametrize("told", [(THERE,), (FAILOVER,)])
+def test_a_writer_that_was_in_ireland_anyway_has_not_reopened_the_shop(told: tuple[tuple[str, str]]) -> None:
+    assert mistake("10.4", world(*told, writer="ireland", answers={"sales": [(7,)]})).name == "no-outage"
+
+
+@pytest.mark.parametrize("lost", [{"2": "fan 2", "3": "fan 3"}, [[2, "fan 2"], [3, "fan 3"]]])
+def test_lost_sales_are_found_whoever_bought_first_afterward(lost: Any) -> None:
+    sales = [(1, "fan 1"), (2, "a test"), (3, "Niamh")]
+    region = world(OUT, FAILOVER, writer="ireland", dark=True, answers={"sales": sales})
+    receipts = {str(seat): f"fan {seat}" for seat in (1, 2, 3)}
+    assert "2 of 3" in LESSON["10.5"].check(region, {"receipts": receipts, "lost": lost}).seen
+
+
+@pytest.mark.parametrize(
+    ("letters", "said"),
+    [
+        ([(1, "Niamh")], "belonged to fan 1, and now Niamh has it"),
+        ([(1, "code-1")], "a letter to 'code-1'"),
+        ([(1, "fan 1"), (2, "fan 2")], "seat 2. That seat wasn't sold twice"),
+    ],
+)
+def test_a_wrong_letter_is_quoted(letters: list[Any], said: str) -> None:
+    old = [(1, "fan 1", "code-1"), (2, "fan 2", "code-2")]
+    answers = {"saturday": old, "sorry": letters, "sales": [(1, "Niamh", "new"), old[1]]}
+    assert said in mistake("10.6", world(OUT, FAILOVER, BACK, writer="ireland", answers=answers)).seen
+
+
+@pytest.mark.parametrize(
+    ("full", "headless", "named"),
+    [
+        (12 * 259.8, 12 * 70, "a-year"),
+        (70, 259.8, "swapped"),
+        (259.8, 10, "other-headless"),
+        (189.8, 70, "other-price"),
+        (60_000_199.8, 60_000_010, "other-headless"),
+    ],
+)
+def test_a_price_is_blamed_only_for_what_is_wrong_with_it(full: float, headless: float, named: str) -> None:
+    assert mistake("10.7", None, full=full, headless=headless).name == named
+
+
+def test_a_writer_that_never_left_has_not_come_home() -> None:
+    assert mistake("10.7", world(), full=259.8, headless=70).name == "not-open"
+
+
+def test_the_lines_of_a_slow_move_fit_the_page() -> None:
+    bend, cork = lines({"bend": [0.1], "cork": [0.1, 300.0]}).splitlines()
+    assert len(bend) == len(cork) <= len("bend  ") + COLUMNS
+    assert (bend.count("#"), cork.count("#")) == (1, 2)
+
+
+@pytest.mark.parametrize(("change", "host", "said"), [(None, "world", "lambda"), (print, 5, "host name")])
+def test_offices_say_what_they_need(change: Any, host: Any, said: str) -> None:
+    with pytest.raises(NotNowError, match=said):
+        offices([], None, change, bend=host)  # type: ignore[arg-type]
