@@ -3,7 +3,7 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models import quorum
 
 from ..looks import available, cluster_of, names, number
-from .looks import CLUSTER, SLOW, down_now, numbers, rows
+from .looks import CLUSTER, SLOW, down_now, results, rows
 
 PAUSED = frozenset({"b1", "c1", "c2"})
 SETS = ([90, 90, 90, 90, 90, 90], [50, 40, 60, 10, 30, 20], [7, 100, 100, 100, 8, 9])
@@ -59,7 +59,7 @@ others = [pgcl(each) for each in SETS]
 def check_pgcl(region: RegionView, evidence: Evidence) -> Passed:
     """The function applied to four sets of SCLs, one of them that of the nodes as they are."""
     available(cluster_of(region, CLUSTER))
-    mine, others = number(evidence, "mine"), numbers(evidence, "others")
+    mine, others = number(evidence, "mine"), results(evidence, "others")
     off = [(scls, got) for scls, got in zip(SETS, others, strict=False) if got != quorum.pgcl(scls)]
     seen = "For {}, the function returns {:g}.".format(*off[0]) if off else f"`others` is {others}."
     rules = {

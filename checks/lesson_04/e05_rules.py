@@ -2,7 +2,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.models import quorum
 
-from .looks import numbers
+from .looks import results
 
 Issued = list[tuple[int, object]]
 Pgcls = dict[object, int]
@@ -79,7 +79,7 @@ _APPLY = "\nvcls, vdls = [vcl(*case) for case in CASES], [vdl(*case) for case in
 )
 def check_rules(_region: RegionView, evidence: Evidence) -> Passed:
     """Both functions applied to cases in which the usual mistakes give something else."""
-    vcls, vdls = numbers(evidence, "vcls"), numbers(evidence, "vdls")
+    vcls, vdls = results(evidence, "vcls"), results(evidence, "vdls")
     seen, expected = f"VCL: {_plain(vcls)}.", "The VCL for each of the three cases."
     for name, rule in {
         "the-minimum": lambda _, pgcls: min(pgcls.values()),

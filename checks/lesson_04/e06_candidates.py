@@ -3,6 +3,8 @@ from collections.abc import Callable
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
+from ..looks import meant
+
 CANDIDATES = [
     (3, 2, 2),
     (3, 3, 1),
@@ -100,7 +102,8 @@ kept = [each for each in CANDIDATES if good(*each)]
 def check_candidates(_region: RegionView, evidence: Evidence) -> Passed:
     """What the learner's rule keeps; each rule left out keeps something else."""
     try:
-        kept = {(int(v), int(vw), int(vr)) for v, vw, vr in need(evidence, "kept")}
+        found = (row.values() if isinstance(row, dict) else row for row in meant(need(evidence, "kept")))
+        kept = {(int(v), int(vw), int(vr)) for v, vw, vr in found}
     except (TypeError, ValueError, OverflowError):
         raise Mistake(
             "not-candidates",

@@ -9,7 +9,7 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.quorum import AURORA
 from aurora_lab.runtime.patience import wait_until
 
-from ..looks import as_number, cluster_of, rows_of, writer_of
+from ..looks import cluster_of, holds, numbers, rows_of, writer_of
 
 CLUSTER = "weather"
 DATABASE = "weather"
@@ -17,6 +17,8 @@ MADE = "DB cluster created."
 _ONE = re.compile(r"Storage node (..) has been (killed|paused|cut|destroyed|brought back|rebuilt)\b")
 _AZ = re.compile(r"AZ \S+(.) is (out|back)\b")
 SLOW = "b1"
+CASES = 3
+"""The cases on which the lesson tries each of the learner's functions."""
 ON_ITS_WAY = """select 1 from pg_stat_activity
   where state = 'active' and query like 'insert into measurements%%' and datname = %s"""
 CATCH_UP_SECONDS = 8.0
@@ -72,24 +74,17 @@ def stored(region: RegionView, number: int) -> datetime | None:
     return datetime.fromtimestamp(float(found[0][0])).astimezone() if found else None
 
 
-def numbers(evidence: Evidence, name: str) -> list[float]:
-    """A list of numbers that the notebook holds. Raises Mistake."""
+def results(evidence: Evidence, name: str) -> list[float]:
+    """What a function has returned for each case. Raises Mistake."""
     value = need(evidence, name)
-    if not isinstance(value, list):
-        raise Mistake(
-            "not-numbers",
-            f"`{name}` holds {str(value)[:100]}.",
-            "A list of numbers, one for each case.",
-            f"Leave the line that sets `{name}` as it was, and change only the function.",
-        )
-    if None in value:
+    if isinstance(value, list) and None in value:
         raise Mistake(
             "no-return",
-            f"`{name}` holds {str(value)[:100]}: for case {value.index(None) + 1}, the function returned None.",
+            f"{holds(name, value)} For case {value.index(None) + 1}, the function returned None.",
             "A number for each case.",
             "Does every way out of the function have a `return` with a number?",
         )
-    return [as_number(item, name) for item in value]
+    return numbers(evidence, name, CASES)
 
 
 def moment_at(found: list[Moment], at: datetime) -> Moment:

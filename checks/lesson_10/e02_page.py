@@ -1,10 +1,10 @@
 import re
 from typing import Any
 
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import cluster_of, led_to, moment
+from ..looks import cluster_of, led_to, mapping, moment
 from .looks import nearby, need_oregon, rows, the_world, writer_of
 
 SOON = 0.9
@@ -74,7 +74,7 @@ def check_page(region: RegionView, evidence: Evidence) -> Passed:
     """Buyers saw their seats at once, and those who looked around were answered by the copy."""
     need_oregon(region)
     world = the_world(region)
-    visits = need(evidence, "visits")
+    visits = mapping(evidence, "visits")
     try:
         began, looked = moment(visits["began"]), moment(visits.get("looked", visits["began"]))
         pages = [(page["bought"], page["shown"]) for page in visits["pages"]]

@@ -1,6 +1,7 @@
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
+from ..looks import holds, mapping
 from .looks import LIGHTS_ON, need_rescue, rows, some
 
 _IN_IRELAND = 'there = dict(ask(WORLD, "select seat, fan from sales"))\n'
@@ -85,13 +86,13 @@ def check_lost(region: RegionView, evidence: Evidence) -> Passed:
 
 def receipts_of(evidence: Evidence, name: str = "receipts") -> dict[int, str]:
     """Seats and their fans, as the notebook has them. Raises Mistake `not-receipts`."""
-    value = need(evidence, name)
+    value = mapping(evidence, name)
     try:
-        return {int(seat): str(fan) for seat, fan in dict(value).items()}
-    except (TypeError, ValueError):
+        return {int(seat): str(fan) for seat, fan in value.items()}
+    except ValueError:
         raise Mistake(
             "not-receipts",
-            f"`{name}` holds {str(value)[:60]}.",
+            holds(name, value),
             "A dictionary of seats and fans, like `receipts`.",
             "`{seat: fan for seat, fan in receipts.items() if ...}` keeps that form.",
         ) from None

@@ -81,7 +81,7 @@ def test_a_run_whose_rows_all_come_from_between_two_hangs_was_slow(
 
 
 @pytest.mark.parametrize(
-    ("vdls", "said"), [([1000, 30, None], "for case 3, the function returned None"), ("1000", "not-numbers")]
+    ("vdls", "said"), [([1000, 30, None], "For case 3, the function returned None"), ("1000", "not-numbers")]
 )
 def test_what_is_no_list_of_numbers_is_not_blamed_on_the_rule(vdls: Any, said: str) -> None:
     assert said in verdict("04.5", None, vcls=[104, 9, 1], vdls=vdls)

@@ -79,7 +79,7 @@ def test_a_page_may_show_the_seat_in_any_form(shown: Any) -> None:
     [
         (evening("19"), "no-ticket"),
         (evening(None), "no-page"),
-        ("5", "no-evening"),
+        ("5", "not-a-dictionary"),
         ({"pages": []}, "no-evening"),
     ],
 )
