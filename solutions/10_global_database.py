@@ -472,7 +472,7 @@ saturday.add()
 
 # %%
 SATURDAY = saturday.about()["Endpoint"]
-scenes.copy_old_sales(SATURDAY, WORLD)  # its `sales` become `old_sales` in the shop
+scenes.copy_old_sales(SATURDAY, WORLD)  # into `old_sales`: all, not just those in `lost`
 start_over = partial(scenes.start_over, WORLD)
 ask(WORLD, "select seat, fan, code from old_sales order by seat desc limit 3")
 
