@@ -337,7 +337,11 @@ class Lab(Errands, MySqlErrands):
 
     def _failed(self, about: Mapping[str, Any], record: LessonRecord, verdict: Mapping[str, Any]) -> Card:
         rows = [("Seen", verdict["seen"]), ("Expected", verdict["expected"])]
-        if verdict["explanation"]:
+        passed = [name for name, entry in record.all().items() if "passed" in entry]
+        if about["id"] in sorted(passed, key=lambda name: (len(name), name))[:-1]:
+            later = "Has a later exercise changed this since you solved it? Then there's nothing to fix."
+            rows.append(("Why", f"{later} If not: {verdict['explanation']}".removesuffix(" If not: ")))
+        elif verdict["explanation"]:
             rows.append(("Why", verdict["explanation"]))
         if self._namespace() and "boto3" not in self._namespace():  # which every lesson imports at its top
             rows.append(("Restarted?", "`lab.resume()` restores what this kernel has forgotten."))

@@ -94,6 +94,15 @@ def test_what_was_solved_once_is_not_called_unsolved_later(notebook: Notebook) -
     assert "99.1 One: solved before, but not anymore" in repr(notebook.lab.check("99.1"))
 
 
+def test_a_card_asks_whether_a_later_exercise_has_changed_what_was_solved(notebook: Notebook) -> None:
+    notebook.variables["x"] = 3
+    notebook.lab.check("99.1")
+    notebook.variables["x"] = 4
+    assert "later exercise" not in repr(notebook.lab.check("99.1"))
+    notebook.lab._record("99.2").passed("99.2")
+    assert "Has a later exercise changed this" in repr(notebook.lab.check("99.1"))
+
+
 def test_a_checkpoints_answer_is_not_counted_as_solved(
     notebook: Notebook, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
