@@ -177,6 +177,13 @@ class RegionView:
             Duration=LOG_MINUTES,
         )
 
+    def logs(self, instance: str, count: int) -> list[str]:
+        """The ends of an instance's newest log files, the newest first."""
+        files = self._all("describe_db_log_files", "DescribeDBLogFiles", DBInstanceIdentifier=instance)
+        files.sort(key=lambda file: -file["LastWritten"])
+        download = functools.partial(self._rds.download_db_log_file_portion, DBInstanceIdentifier=instance)
+        return [download(LogFileName=file["LogFileName"])["LogFileData"] for file in files[:count]]
+
     def snapshots(self) -> dict[str, Document]:
         """The manual snapshots of clusters by identifier, also those of deleted ones."""
         found = self._all("describe_db_cluster_snapshots", "DBClusterSnapshots", SnapshotType="manual")

@@ -124,12 +124,7 @@ def program_of(region: RegionView, pid: int) -> str:
     """The program that has or had a session; empty if none. Once a session is ended, only the server's log knows it."""
     if found := ask(region, "select application_name from pg_stat_activity where pid = %s", pid):
         return _program(str(found[0][0]))
-    rds, writer = region._rds, {"DBInstanceIdentifier": running_writer(region, cluster_of(region, CLUSTER))}
-    files = sorted(
-        rds.describe_db_log_files(**writer)["DescribeDBLogFiles"], key=lambda file: file["LastWritten"]
-    )
-    for file in reversed(files[-2:]):  # each has an hour
-        log = rds.download_db_log_file_portion(**writer, LogFileName=file["LogFileName"])["LogFileData"]
+    for log in region.logs(running_writer(region, cluster_of(region, CLUSTER)), 2):  # each has an hour
         if ended := re.findall(rf":(\w+)@{DATABASE}:\[{pid}\]:.*(?:administrator command|user request)", log):
             # The migration signs in as the tables' owner.
             return ended[-1] if ended[-1] in USERS else MIGRATION

@@ -59,10 +59,7 @@ def verdict(
         instance=lambda _name: instance,
         instances=lambda _name: {"pizza-1": instance},
         sql=sql,
-        _rds=SimpleNamespace(
-            describe_db_log_files=lambda **_: {"DescribeDBLogFiles": [{"LogFileName": "", "LastWritten": 0}]},
-            download_db_log_file_portion=lambda **_: {"LogFileData": LOG},
-        ),
+        logs=lambda _instance, _count: [LOG],
     )
     return judge(LESSON[exercise], region, {f"cause_{number}": cause})
 
