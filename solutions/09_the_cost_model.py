@@ -371,32 +371,42 @@ lab.predict("09.5", choice)
 
 
 # %%
-def table_mb():
-    query = "select pg_total_relation_size('parcel') / 1e6"
+def value_of(query):
     with psycopg.connect(host=WRITER) as session:
-        return round(float(session.execute(query).fetchone()[0]), 1)
+        return session.execute(query).fetchone()[0]
 
+
+def table_mb():
+    return round(value_of("select pg_total_relation_size('parcel')") / 1e6, 1)
+
+
+print("MB at first:", table_mb())
+billed("delete from parcel where delivered")
+DEAD = "select n_dead_tup from pg_stat_user_tables where relname = 'parcel'"
+for _ in range(40):  # VACUUM leaves deleted rows while the reader may need them
+    billed("vacuum parcel")
+    if value_of(DEAD) == 0:
+        break
+    time.sleep(0.5)
+print("MB after DELETE and VACUUM:", table_mb())
 
 # %% [markdown]
 # ### 09.5 Get the space back
 #
-# 1. Run `delete from parcel where delivered`, then `vacuum parcel`. Look at `table_mb()` before and after.
-# 2. Get the space back. At the end, the table `parcel` should be **small**, and contain every parcel that hasn't been
-#    delivered. One way: `create table kept as select …`, drop the old table, and `alter table kept rename to parcel`.
+# The rows are gone, but you still pay for their pages. Make the table `parcel` **small**, and keep every parcel that
+# hasn't been delivered. One way: `create table kept as select …`, drop the old table, and
+# `alter table kept rename to parcel`.
 
 # %% exercise="09.5"
-sizes = [table_mb()]
+before_mb = table_mb()
 ### BEGIN SOLUTION
-billed("delete from parcel where delivered", "vacuum parcel")
-sizes.append(table_mb())
 billed(
     "create table kept as select * from parcel where not delivered",
     "drop table parcel",
     "alter table kept rename to parcel",
 )
-sizes.append(table_mb())
 ### END SOLUTION
-print("MB:", *sizes)
+print("MB:", before_mb, "→", table_mb())
 
 # %% check="09.5"
 lab.check("09.5")

@@ -21,7 +21,6 @@ _UNDELIVERED = """billed('''insert into parcel select n, 'Lane ' || n * 7919 % 4
         "A file full of holes is as large as one without. You need a new file, with only what you keep.",
         "Create a table from the rows `where not delivered`, drop the old one, and give the new one its name.",
         "Nearly all of it:\n"
-        'billed("delete from parcel where delivered", "vacuum parcel")\n'
         "billed(\n"
         '    "create table kept as select * from parcel where ...",\n'
         '    "drop table ...",\n'
@@ -30,17 +29,22 @@ _UNDELIVERED = """billed('''insert into parcel select n, 'Lane ' || n * 7919 % 4
     ],
     wrong={
         "only-deleted": Wrong(
-            _DELETE,
+            _RELOAD + _DELETE,
             "The rows are gone, but their pages are still there, full of holes. Move what's left into a new table, "
-            "and drop the old one. (If you've run `VACUUM FULL`, run it again: a reader was still looking at the old "
-            "rows.)",
+            "and drop the old one.",
             _RELOAD,
         ),
         "only-vacuumed": Wrong(
             _DELETE + 'billed("vacuum parcel")\n',
             "VACUUM makes the holes available to new rows. It gives back empty pages only at the very end of the "
-            "table. Move what's left into a new one. (Was it `VACUUM FULL`? That's right, too, but a reader still "
-            "needed the old rows. Run it again.)",
+            "table. Move what's left into a new one.",
+            _RELOAD,
+        ),
+        "rewritten-too-early": Wrong(
+            _RELOAD + 'billed("vacuum full parcel")\n' + _DELETE,
+            "The table was rewritten, but the deleted rows came along. Did `VACUUM FULL` run before the `DELETE`, or "
+            "right after it, while the reader could still need them [7.52]? Run the cell above the exercise, which "
+            "waits for the reader, and then yours.",
             _RELOAD,
         ),
         "no-table": Wrong(
@@ -78,7 +82,7 @@ def check_shrink(region: RegionView, _evidence: Evidence) -> Passed:
     """The table is small and has all that was not delivered, and no large one is left beside it."""
     query = """
         select count(*) filter (where delivered), count(*) filter (where not delivered and id <= 50000),
-               pg_total_relation_size('parcel'),
+               pg_total_relation_size('parcel'), pg_relation_filenode('parcel') <> 'parcel'::regclass::oid,
                (select coalesce(max(vacuum_count), 0) from pg_stat_user_tables where relname = 'parcel')
         from parcel
     """
@@ -94,7 +98,7 @@ def check_shrink(region: RegionView, _evidence: Evidence) -> Passed:
             "Every undelivered parcel, with all of its columns.",
             "Load the parcels again with `billed(*LOAD)`, and copy them with `select *`.",
         )
-    ((delivered, kept, size, vacuums),) = rows(region, query)
+    ((delivered, kept, size, rewritten, vacuums),) = rows(region, query)
     seen = (
         f"`parcel` has {kept} of the {UNDELIVERED} original parcels that must stay, {delivered} delivered ones, and "
         f"takes {size / 1e6:.1f} MB."
@@ -111,6 +115,8 @@ def check_shrink(region: RegionView, _evidence: Evidence) -> Passed:
             expected,
             "Delete the delivered ones, or leave them out of the new table.",
         )
+    if size > SMALL_BYTES and rewritten:
+        raise Mistake("rewritten-too-early", seen, expected)
     if size > SMALL_BYTES:
         # The load has vacuumed once.
         raise Mistake("only-vacuumed" if vacuums > 1 else "only-deleted", seen, expected)
