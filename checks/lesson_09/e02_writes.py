@@ -38,6 +38,11 @@ _MONTH = 'month = {"single": single * 730 * 3600 * IO, "batch": batch * 730 * 36
             _SINGLE + _BATCH + 'month = {"single": single * IO, "batch": batch * IO}\n',
             "That's what one second costs. A month has 730 hours of 3,600 seconds.",
         ),
+        "each-parcel": Wrong(
+            _SINGLE + _BATCH + _MONTH.replace("* IO", "* 300 * IO"),
+            "That's 300 times too much. `single` and `batch` are already for all 300 parcels, so they're the log "
+            "writes of one second.",
+        ),
         "a-million-each": Wrong(
             _SINGLE
             + _BATCH
@@ -83,7 +88,11 @@ def check_writes(region: RegionView, evidence: Evidence) -> Passed:
     month = amounts(evidence, "month", "single", "batch")
     for way, writes in (("single", single), ("batch", batch)):
         right = writes * MONTH_SECONDS * io_price()
-        slips = {"one-second": right / MONTH_SECONDS, "a-million-each": right * MILLION}
+        slips = {
+            "one-second": right / MONTH_SECONDS,
+            "each-parcel": right * SCANS,
+            "a-million-each": right * MILLION,
+        }
         if (found := stands_for(month[way], right, slips)) != RIGHT:
             raise Mistake(
                 found,

@@ -83,7 +83,7 @@ _NO_INDEX = (
         ),
         "once-a-second": Wrong(
             _BEFORE + _ON_ADDRESS + _AFTER + "saved = (before - after) * 730 * 3600 * IO\n",
-            "That's for one question a second. There are ten a second, so you save ten times as much.",
+            "That's for one query a second. There are ten a second, so you save ten times as much.",
             _NO_INDEX,
         ),
     },

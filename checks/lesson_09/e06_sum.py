@@ -42,6 +42,11 @@ def _sum(
             _sum(compute='(used["db.r6g.large"] + used["db.r6g.xlarge"]) * LARGE'),
             "An `xlarge` is twice as large as a `large`, and has a price of its own: it's at the top of the lesson.",
         ),
+        "counted-twice": Wrong(
+            _sum(compute='2 * used["db.r6g.large"] * LARGE + used["db.r6g.xlarge"] * XLARGE'),
+            "That counts `db.r6g.large` twice. Its hours in `used` are already those of the writer and the reader "
+            "together.",
+        ),
         "six-copies": Wrong(
             _sum(storage='6 * used["volume"] * STORAGE'),
             "Storage keeps six copies, but you pay for one. The price already includes the copies.",
@@ -99,7 +104,11 @@ def check_sum(region: RegionView, evidence: Evidence) -> Passed:
         "I/O": (used["page reads"] + used["log writes"]) * ios,
     }
     slips = {
-        "compute": {"one-class": used[LARGE] * one, "one-price": (used[LARGE] + used[XLARGE]) * one},
+        "compute": {
+            "one-class": used[LARGE] * one,
+            "one-price": (used[LARGE] + used[XLARGE]) * one,
+            "counted-twice": right["compute"] + used[LARGE] * one,
+        },
         "storage": {"six-copies": 6 * right["storage"], "a-month-each": MONTH * right["storage"]},
         "I/O": {"a-million-each": right["I/O"] * MILLION, "reads-only": used["page reads"] * ios},
     }

@@ -7,7 +7,7 @@ from aurora_lab.models.billing import BreakEven, break_even
 from aurora_lab.models.price_book import price_book
 
 from ..looks import numbers
-from .looks import MILLION, MONTH, advising, cluster, near, rounded
+from .looks import MILLION, MONTH, advising, cluster, near, price, rounded
 
 CLUSTERS = (
     'storage_gb = 150\ninstances = [ { class = "db.r6g.2xlarge", count = 2 } ]',
@@ -52,6 +52,15 @@ shares = [share(*each) for each in CLUSTERS.values()]
             "Storage costs more, too: $0.225 instead of $0.10 per GB-month (2026-07). With 10,000 GB, that's nearly "
             "all of the difference.",
         ),
+        "whole-storage": Wrong(
+            _crossing("((hourly_optimized - hourly) * MONTH + gb * STORAGE_OPTIMIZED) / IO"),
+            "You pay for storage on Standard, too. Only the difference between the two storage prices is extra.",
+        ),
+        "one-hour": Wrong(
+            _crossing("(hourly_optimized - hourly + gb * (STORAGE_OPTIMIZED - STORAGE)) / IO"),
+            "The instance prices are for an hour, and the storage prices for a month. Multiply the difference in "
+            "instance prices by `MONTH`.",
+        ),
         "a-quarter": Wrong(
             _crossing("0.25 * (hourly * MONTH + gb * STORAGE) / IO"),
             "That's the rule of thumb, and the question is when it's wrong. Compute how much more I/O-Optimized costs.",
@@ -85,8 +94,13 @@ def check_crossing(_region: RegionView, evidence: Evidence) -> Passed:
     pairs = [break_even(price_book(), cluster(text), 0, MONTH) for text in CLUSTERS]
     seen = f"Break-even points: {', '.join(f'{each:,.0f}' for each in found)} I/Os a month."
     expected = "For each cluster, the number of I/Os at which both bills are equal."
+    cheaper, dearer = (Fraction(price(f"storage.{kind}")) for kind in ("standard", "io-optimized"))
     slips: dict[str, Callable[[BreakEven], Fraction]] = {
-        "instances-only": lambda pair: pair.io_spend - pair.terms.get("storage", 0),
+        "instances-only": _extra_compute,
+        "whole-storage": lambda pair: (
+            _extra_compute(pair) + _extra_storage(pair) * dearer / (dearer - cheaper)
+        ),
+        "one-hour": lambda pair: _extra_compute(pair) / MONTH + _extra_storage(pair),
         "a-quarter": lambda pair: pair.rest / 4,
         "all-of-it": lambda pair: pair.io_optimized.total,
         "in-millions": lambda pair: pair.io_spend / MILLION,
@@ -102,7 +116,8 @@ def check_crossing(_region: RegionView, evidence: Evidence) -> Passed:
             "other-crossing",
             seen,
             expected,
-            "How many dollars more I/O-Optimized costs a month, divided by `IO`.",
+            "Work out how many dollars more I/O-Optimized costs a month, for instances and for storage. Then divide "
+            "that by `IO`.",
         )
     seen = f"Shares: {', '.join(f'{each:.3f}' for each in shares)}."
     expected = "I/O as a share of the whole Standard bill, including the I/O itself."
@@ -115,3 +130,11 @@ def check_crossing(_region: RegionView, evidence: Evidence) -> Passed:
         )
     told = ", ".join(f"{float(pair.share):.1%} ({pair.driver})" for pair in pairs)
     return Passed(f"{found[0] / 1e9:.3f} billion I/Os for the first. Shares, and what drives them: {told}.")
+
+
+def _extra_storage(pair: BreakEven) -> Fraction:
+    return Fraction(pair.terms.get("storage", 0))
+
+
+def _extra_compute(pair: BreakEven) -> Fraction:
+    return pair.io_spend - _extra_storage(pair)

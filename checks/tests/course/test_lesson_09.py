@@ -50,6 +50,7 @@ WRITES = {"single": 300, "batch": 5, "month": {"single": 157.68, "batch": 2.628}
         (EACH, ONE, {"month": {"single": 158, "batch": 4}}, "other-amount"),
         (EACH, ONE, {"month": {"single": 0, "batch": 0}}, "other-amount"),
         (EACH, ONE, {"month": {"single": "158 dollars", "batch": 3}}, "not-a-number"),
+        (EACH, ONE, {"month": {"single": 47304, "batch": 788.4}}, "each-parcel"),
         (ONE + EACH, ONE, {}, "one-transaction"),
         (EACH, EACH + ONE, {}, "committed-each"),
         (EACH, [100, 100, 100], {}, "several-transactions"),
@@ -117,6 +118,29 @@ def test_a_copy_without_all_columns_is_named() -> None:
     assert card("09.5", table, {}).name == "lost-columns"
 
 
+@pytest.mark.parametrize(
+    ("size", "rewritten", "vacuums", "mistake"),
+    [
+        (LARGE, False, 1, "only-deleted"),
+        (LARGE, False, 2, "only-vacuumed"),
+        (LARGE, True, 2, "rewritten-too-early"),
+        (SMALL, True, 2, ""),
+    ],
+)
+def test_only_a_rewritten_table_gets_the_card_about_vacuum_full(
+    size: int, rewritten: bool, vacuums: int, mistake: str
+) -> None:
+    table = {
+        "to_regclass": [("parcel",)],
+        "pg_attribute": [("id",), ("address",), ("delivered",), ("note",)],
+        "count(*)": [(0, 5000, size, rewritten, vacuums)],
+        "order by": [("parcel", size)],
+    }
+    found = card("09.5", table, {})
+    assert found.name == mistake
+    assert ("VACUUM FULL" in found.explanation) == (mistake == "rewritten-too-early")
+
+
 USED = {"db.r6g.large": 40, "db.r6g.xlarge": 1 / 6, "volume": 0.0006, "page reads": 9000, "log writes": 7000}
 """Two hours at the lesson: the short test of 09.1 is less than a hundredth of the bill."""
 COMPUTE = 40 * 0.26 + 0.519 / 6
@@ -141,6 +165,7 @@ def bill_card(used: dict[str, float], compute: float, storage: float, ios: float
         (10.4865, 0.0001, 0.003, ""),
         (0, 0, 0, "all-zero"),
         (12, 0, 0, "other-amount"),
+        (COMPUTE + 40 * 0.26, 0, 0, "counted-twice"),
         (10.4865, 0.00036, 0.0032, "six-copies"),
         (10.49, 0.04, 0, "a-month-each"),
         (10.49, 0, 0.0018, "reads-only"),
@@ -153,6 +178,19 @@ def test_a_bill_may_be_rounded(compute: float, storage: float, ios: float, mista
 
 def test_a_bill_without_the_short_test_can_be_added_up() -> None:
     assert bill_card(USED | {"db.r6g.xlarge": 0}, 10.4, 0.00006, 0.0032) == ""
+
+
+@pytest.mark.parametrize(
+    ("crossings", "mistake"),
+    [
+        ([2_439_050_000, 11_534_700_000, 1_168_000_000], "whole-storage"),
+        ([96_860_000, 6_250_390_000, 1_600_000], "one-hour"),
+        ([2_270_300_000, 284_700_000, 1_168_000_000], "instances-only"),
+        ([1e9, 2e9, 3e9], "other-crossing"),
+    ],
+)
+def test_a_slip_in_the_break_even_point_is_named(crossings: list[float], mistake: str) -> None:
+    assert card("09.7", {}, {"crossings": crossings, "shares": [0.24, 0.52, 0.25]}).name == mistake
 
 
 def test_shares_may_be_rounded() -> None:
