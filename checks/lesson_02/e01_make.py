@@ -41,6 +41,14 @@ _NO_SHOP = 'remove("rds-shop")\n'
             '`rds.modify_db_instance(DBInstanceIdentifier="rds-shop", MultiAZ=True, ApplyImmediately=True)`.',
             _NO_SHOP,
         ),
+        "standby-pending": Wrong(
+            _make('DBName="shop"')
+            + 'rds.modify_db_instance(DBInstanceIdentifier="rds-shop", MultiAZ=True)\n'
+            + 'standby = instance("rds-shop").get("SecondaryAvailabilityZone")\n',
+            "The change is waiting for the next maintenance window. Make the same call again, with "
+            "`ApplyImmediately=True`.",
+            _NO_SHOP,
+        ),
         "no-database": Wrong(
             _make("MultiAZ=True") + _STANDBY,
             'The server is there, but it needs `DBName="shop"` and the login from above, `**LOGIN`. Which one did the '
@@ -71,6 +79,12 @@ _NO_SHOP = 'remove("rds-shop")\n'
 def check_make(region: RegionView, evidence: Evidence) -> Passed:
     """rds-shop, of the engine postgres, with a standby, whose AZ the learner has found."""
     found = available(the_database(region, SHOP))
+    if not found["MultiAZ"] and found.get("PendingModifiedValues", {}).get("MultiAZ"):
+        raise Mistake(
+            "standby-pending",
+            f"`{SHOP}` has no standby yet: MultiAZ is in its `PendingModifiedValues`.",
+            "An instance with a standby.",
+        )
     if not found["MultiAZ"]:
         raise Mistake(
             "single-az", f"`{SHOP}` has no standby: MultiAZ is false.", "An instance with a standby."

@@ -4,7 +4,8 @@ from aurora_lab.course.region_view import RegionView
 from ..looks import cluster_of, led_to, number
 from .looks import CLUSTER, COPY, SHOP, available, the_database
 
-READS = 20
+ADDED_NEXT = "aurora-3"
+"""The cell after this exercise adds it; a count from before then stays right."""
 EACH_COUNTS = "Every machine that answered at one of your host names counts, whether it writes or only reads."
 
 _REPLICA = """
@@ -37,7 +38,7 @@ _NO_COPY = 'remove("rds-copy")\n'
     wrong={
         "no-replica": Wrong(
             "print(answers(SHOP), answers(READERS))\nrds_machines, aurora_machines = 1, 2\n",
-            "Your measurement is right: of the two machines, one answers. Now add the third, the read replica.",
+            "The third machine is missing: create the read replica. Did you try? Then read what your cell printed.",
         ),
         "replica-in-other-az": Wrong(
             _REPLICA.format(zone="us-west-2b") + _ASK_ALL + "rds_machines, aurora_machines = 2, 2\n",
@@ -47,7 +48,7 @@ _NO_COPY = 'remove("rds-copy")\n'
         ),
         "not-asked": Wrong(
             _COPY_IN_C + "rds_machines, aurora_machines = 2, 2\n",
-            "Nobody measured that number. Call `answers` for all three names.",
+            "Measure before you count: call `answers` with each name that has had no connection.",
             _NO_COPY,
         ),
         "counted-the-standby": Wrong(
@@ -86,13 +87,13 @@ def check_reads(region: RegionView, evidence: Evidence) -> Passed:
         "Aurora's reader endpoint": cluster["ReaderEndpoint"],
     }
     asked = {name: led_to(region, host, since).total() for name, host in hosts.items()}
-    if few := [name for name, many in asked.items() if many < READS]:
+    if unasked := [name for name, many in asked.items() if not many]:
         raise Mistake(
             "not-asked",
             f"Connections since `{COPY}` was created: "
             + ", ".join(f"{many} × {name}" for name, many in asked.items())
             + ".",
-            f"{READS} connections to each. Not enough yet: {', '.join(few)}.",
+            f"Connections to each. None yet: {', '.join(unasked)}.",
         )
     machines, readers = number(evidence, "rds_machines"), number(evidence, "aurora_machines")
     if machines != 2:
@@ -102,10 +103,11 @@ def check_reads(region: RegionView, evidence: Evidence) -> Passed:
             "How many of the three (primary, standby, replica) answer.",
             EACH_COUNTS,
         )
-    if readers != len(region.instances("aurora-shop")):
+    members = region.instances(CLUSTER).keys()
+    if readers not in (len(members), len(members - {ADDED_NEXT})):
         raise Mistake(
             "aurora-miscounted",
-            f"`aurora_machines` is {readers:g}; the cluster has {len(region.instances('aurora-shop'))} instances.",
+            f"`aurora_machines` is {readers:g}; the cluster has {len(members)} instances.",
             "Every instance in the cluster that answers reads, including the writer.",
             EACH_COUNTS,
         )

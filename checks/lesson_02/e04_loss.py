@@ -114,8 +114,8 @@ time.sleep(lab.dns_ttl())
             + _C_BACK
             + _PROMOTE
             + "rds_lost, aurora_lost = 100 - missing(COPY, 301, 400), 100 - missing(AURORA, 301, 400)\n",
-            "That's how many orders are there. The question is how many are missing, and that's what `missing` "
-            "returns.",
+            "Are the two swapped? Or did you count the orders that are there? `rds_lost` is what `missing` returns "
+            "for `COPY`, and `aurora_lost` what it returns for `AURORA`.",
             _DAY_BEFORE,
         ),
     },
@@ -168,8 +168,8 @@ def check_loss(region: RegionView, evidence: Evidence) -> Passed:
     if (lost, kept) != (wanted, 0):
         raise Mistake(
             "other-count" if (lost, kept) == (len(there), len(stored)) else "not-counted",
-            f"`rds_lost` is {lost:g} and `aurora_lost` is {kept:g}; {len(there)} and {len(stored)} orders are "
-            "stored.",
+            f"`rds_lost` is {lost:g} and `aurora_lost` is {kept:g}. Of these orders, `{COPY}` has {len(there)}, and "
+            f"Aurora has {len(stored)}.",
             f"How many of the {wanted} are missing in `{COPY}`, and how many in Aurora.",
             "Did you ask `missing` about orders 301 to 400, and store its answers in this order?",
         )

@@ -32,6 +32,16 @@ ask(SHOP, "delete from orders where id > 400")
             "into rds-copy.",
             _NO_NIGHT,
         ),
+        "partly-copied": Wrong(
+            _MORNING
+            + """
+for row in ask(SHOP, "select id, at from orders where id > 300 and id < 400"):
+    ask(COPY, "insert into orders values (%s, %s)", *row)
+""",
+            "Does your query include both 301 and 400? Did the cell run to the end? To copy the rest without "
+            "tripping over the others, end your `insert` with `on conflict do nothing`.",
+            _NO_NIGHT,
+        ),
         "sold-again": Wrong(
             _MORNING + "take_orders(COPY, 301, 400)\n",
             "The numbers are there, but the times aren't the ones in rds-shop. They should match to the microsecond. "
@@ -61,7 +71,7 @@ for row in ask(COPY, "select id, at from orders where id > 400"):
 )
 def check_repair(region: RegionView, _evidence: Evidence) -> Passed:
     """rds-copy has the lost orders with their own moments, and rds-shop is as it was."""
-    shop = available(the_database(region, SHOP))
+    available(the_database(region, SHOP))
     evidence = all_orders(region, SHOP, *NIGHT)
     strange = orders(region, SHOP, *MORNING)
     if strange:
@@ -69,12 +79,19 @@ def check_repair(region: RegionView, _evidence: Evidence) -> Passed:
             "wrong-way", f"`{SHOP}` has {len(strange)} of the morning's orders.", f"`{SHOP}` the way it was."
         )
     there = orders(region, COPY, NIGHT[0], MORNING[1])
-    lost = [order for order in range(NIGHT[0], MORNING[1] + 1) if order not in there]
-    if lost:
+    if lost := sorted(evidence.keys() - there.keys()):
         raise Mistake(
-            "still-missing",
-            f"`{SHOP}` is {shop['DBInstanceStatus']}. `{COPY}` lacks {len(lost)} of orders 301 to 410.",
+            "still-missing" if len(lost) == len(evidence) else "partly-copied",
+            f"`{COPY}` lacks {len(lost)} of orders 301 to 400, starting with order {lost[0]}.",
             "None are missing.",
+        )
+    if gone := [order for order in range(MORNING[0], MORNING[1] + 1) if order not in there]:
+        raise Mistake(
+            "no-morning",
+            f"`{COPY}` has the night's orders, but lacks {len(gone)} of the morning's, 401 to 410.",
+            "None are missing.",
+            "rds-shop never had those, so you can't copy them. Did a `delete` go too far? Take them again: "
+            "`take_orders(COPY, 401, 410)`.",
         )
     late = [order for order, at in evidence.items() if there[order] != at]
     if late:
