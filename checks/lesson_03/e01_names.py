@@ -43,6 +43,11 @@ _WRITER, _READER, _INSTANCE = "tickets.cluster-{label}", "tickets.cluster-ro-{la
             "The reader endpoint has `cluster-ro-` right before the ID. With just `cluster-`, it's a writer "
             "endpoint: `tickets-ro.cluster-ID` would belong to a cluster named tickets-ro.",
         ),
+        "ro-twice": Wrong(
+            _names(_WRITER, "tickets-ro.cluster-ro-{label}", _INSTANCE),
+            "`cluster-ro-` is in the right place. But the part before the first dot is the cluster's name, and no "
+            "cluster is named tickets-ro.",
+        ),
         "not-the-role": Wrong(
             _names("tickets-1.{label}", _READER, _INSTANCE),
             "That's an instance endpoint: it leads to the same instance, whatever its role. A name that "
@@ -79,16 +84,15 @@ def check_names(region: RegionView, evidence: Evidence) -> Passed:
         given = as_word(hosts[key], f'hosts["{key}"]').lower()
         if given != host:
             kind = "instance" if key == "tickets-2" else key
-            fixed = kind != "instance" and given in {
-                own_name(region, name) for name in region.instances(CLUSTER)
-            }
             built = {"writer": f"{CLUSTER}.", "reader": f"{CLUSTER}-ro.", "instance": "tickets-2.cluster-"}
+            if kind != "instance" and given in {own_name(region, name) for name in region.instances(CLUSTER)}:
+                slip = "not-the-role"
+            elif kind == "reader" and given == host.replace(CLUSTER, f"{CLUSTER}-ro", 1):
+                slip = "ro-twice"
+            else:
+                slip = f"{kind}-name" if given.startswith(built[kind]) else "other-name"
             raise Mistake(
-                "not-the-role"
-                if fixed
-                else f"{kind}-name"
-                if given.startswith(built[kind])
-                else "other-name",
+                slip,
                 f'`hosts["{key}"]` is {given or "empty"}.',
                 f"The name of the {kind} endpoint{' of tickets-2' if kind == 'instance' else ''}.",
                 "Compare it with the table at the top, part by part.",
