@@ -1,4 +1,5 @@
 import re
+from datetime import datetime, timedelta
 from typing import Any
 
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
@@ -78,7 +79,9 @@ def check_page(region: RegionView, evidence: Evidence) -> Passed:
     try:
         began, looked = moment(visits["began"]), moment(visits.get("looked", visits["began"]))
         pages = [(page["bought"], page["shown"]) for page in visits["pages"]]
-        quickest = min(float(page["seconds"]) for page in visits["pages"])
+        seconds = [float(page["seconds"]) for page in visits["pages"]]
+        # With a second more: on a busy machine, the fans don't all set out at once.
+        quickest, ended = min(seconds), looked + timedelta(seconds=max(seconds) + 1)
     except (KeyError, TypeError, ValueError, OverflowError, OSError):
         raise Mistake(
             "no-evening",
@@ -108,16 +111,17 @@ def check_page(region: RegionView, evidence: Evidence) -> Passed:
             "Everyone sees it right away.",
         )
     looks = sum(led_to(region, host, began).total() for host in nearby(region))
+    far = (world["Endpoint"], cluster_of(region, "oregon")["Endpoint"])
+    crossings = [item.at for host in far for item in region.connections(host) if began <= item.at < ended]
     # Each looks once before buying. A slow machine alone makes nobody wait for the copy.
-    if quickest > SOON and looks >= 2 * len(pages):
+    if quickest > SOON and looks >= 2 * len(pages) and not _writer_was_read(region, world, crossings, ended):
         raise Mistake(
             "everybody-waits",
             f"Even the fastest fan waited {quickest:.1f} s, from buying the ticket to seeing it.",
             "The seat is there right away: nobody waits for the copy.",
         )
     expected = "Fans who haven't bought anything get their answer from Ireland."
-    far = (world["Endpoint"], cluster_of(region, "oregon")["Endpoint"])
-    crossed = sum(began <= item.at < looked for host in far for item in region.connections(host))
+    crossed = sum(at < looked for at in crossings)
     if looks < len(pages):
         raise Mistake(
             "everybody-crosses",
@@ -133,6 +137,15 @@ def check_page(region: RegionView, evidence: Evidence) -> Passed:
     return Passed(
         f"All {len(pages)} fans saw their seats, the first after {quickest:.2f} s. {looks} pages were read in Ireland."
     )
+
+
+def _writer_was_read(
+    region: RegionView, world: dict[str, Any], crossings: list[datetime], ended: datetime
+) -> bool:
+    """Whether a page came from Oregon. Sales connect there, too, but none of them after the evening's last one."""
+    query = "select extract(epoch from max(at))::float8 from sales where at < %s::timestamptz"
+    ((last,),) = rows(region, writer_of(world), query, ended.isoformat())
+    return last is not None and any(at > moment(last) for at in crossings)
 
 
 def _seats(shown: Any) -> set[int]:
