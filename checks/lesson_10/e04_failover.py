@@ -50,8 +50,8 @@ attempt(WORLD, "Niamh")
         "still-closed": Wrong(
             f'rds["ireland"].failover_global_cluster({_TARGET})\nireland.settle()\n',
             'No failover has begun. What did the cell say? If it couldn\'t connect: `rds["oregon"]` and `oregon` are '
-            "dark, too, so ask Ireland. If it was refused: the error names a third argument. Without that, a failover "
-            "is just a switchover, which needs the old writer [9.7].",
+            "dark, too, so ask Ireland. If it was refused: a switchover needs the old writer [9.7], and so does a "
+            "failover with just two arguments. Call `failover_global_cluster`, and add the one the error names.",
         ),
         "brought-back": Wrong(
             _UNDO + 'oregon.settle()\nattempt(WORLD, "Niall")\n',

@@ -87,6 +87,31 @@ def test_a_page_without_the_seat_is_named(visits: Any, named: str) -> None:
     assert mistake("10.2", world(answers={"sales": [(9,)]}), visits=visits).name == named
 
 
+def slow_evening(*crossings: float) -> tuple[Any, dict[str, Any]]:
+    """Each fan asks the copy twice, and takes 2 s; the last sale is after 1 s. `crossings`: when Oregon is asked."""
+    region = world(answers={"max(at)": [(NOON.timestamp() + 1,)], "sales": [(9,)]})
+    asked = {"ireland-ro": 10 * [0.0], "world": crossings}
+    region.connections = lambda host: [
+        SimpleNamespace(at=NOON + timedelta(seconds=second), instance=host) for second in asked.get(host, ())
+    ]
+    return region, {"began": NOON.timestamp(), "pages": 5 * [{"bought": 9, "shown": [9], "seconds": 2}]}
+
+
+def test_a_page_that_asks_the_copy_and_then_the_writer_passes_on_a_busy_machine() -> None:
+    region, visits = slow_evening(0.9, 1.5)
+    assert LESSON["10.2"].check(region, {"visits": visits}).seen
+
+
+@pytest.mark.parametrize("crossings", [(0.9,), (0.9, 60.0)])
+def test_neither_a_sale_nor_a_later_cell_is_a_page_from_the_writer(crossings: tuple[float, ...]) -> None:
+    region, visits = slow_evening(*crossings)
+    assert mistake("10.2", region, visits=visits).name == "everybody-waits"
+
+
+def test_who_tried_a_switchover_in_the_dark_is_told_which_call_has_a_third_argument() -> None:
+    assert "`failover_global_cluster`" in LESSON["10.4"].explain(mistake("10.4", world(OUT, dark=True)))
+
+
 @pytest.mark.parametrize(
     ("status", "named"), [("switching-over", "on-the-way"), ("available", "never-moved")]
 )
