@@ -24,6 +24,12 @@ _NO_FIRST = "mend()\n" + psql("delete from measurements where number = 1")
     wrong={
         "sent-before": Wrong(
             _FIRST + AZ_OUT,
+            "The AZ is out now, but the stored measurement 1 is from before that. Send it again, with the same number: "
+            "`first = Commit(1)`.",
+            _NO_FIRST,
+        ),
+        "no-fault": Wrong(
+            _FIRST,
             "All six nodes were up when you sent it. Take the AZ out first, and then send measurement 1 again.",
             _NO_FIRST,
         ),
@@ -67,9 +73,9 @@ def check_az(region: RegionView, _evidence: Evidence) -> Passed:
         )
     down = moment_at(found, sent).down
     if not down >= OUT:
-        kind = {0: "sent-before", 1: "one-node"}.get(len(down), "other-az")
+        kind = {0: "no-fault", 1: "one-node"}.get(len(down), "other-az")
         raise Mistake(
-            kind,
+            "sent-before" if found[-1].down == OUT else kind,
             f"When measurement 1 was sent, these storage nodes were down: {names(down)}.",
             f"It's sent while the AZ {ZONE} is out.",
         )

@@ -55,8 +55,9 @@ _NO_SECOND = "mend()\nsecond.look(10)\n" + psql("delete from measurements where 
         ),
         "still-waits": Wrong(
             _KILL + _SECOND + _READ,
-            'With fewer than four copies, a commit waits forever. Bring back a node with `"undo"`. Choose one whose AZ '
-            "is up: a node can't come back while its AZ is out.",
+            "With fewer than four copies, a commit waits forever. Have you read through both `$WRITER` and `$READER` "
+            'since you sent it? Do that first. Then bring back a node with `"undo"`. Choose one whose AZ is up: a node '
+            "can't come back while its AZ is out.",
             _NO_SECOND,
         ),
     },

@@ -43,6 +43,11 @@ others = [pgcl(each) for each in SETS]
             "That's the third-largest: only three nodes have come that far. Take the fourth from the large end, and "
             "remember that Python counts from 0.",
         ),
+        "the-fifth": Wrong(
+            _pgcl("sorted(scls, reverse=True)[4]"),
+            "That's the fifth-largest: five nodes have come that far, and four are enough. Python counts from 0. Or do "
+            "you count only the nodes that are *above* a position? Those exactly at it have reached it, too.",
+        ),
     },
     variables=("mine", "others"),
     prediction=Prediction(
@@ -66,6 +71,7 @@ def check_pgcl(region: RegionView, evidence: Evidence) -> Passed:
         "the-lowest": min,
         "the-highest": max,
         "only-three": lambda scls: sorted(scls)[3],
+        "the-fifth": lambda scls: sorted(scls)[1],
     }
     for name, rule in rules.items():
         if others == [rule(scls) for scls in SETS]:

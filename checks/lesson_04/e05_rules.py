@@ -57,6 +57,11 @@ _APPLY = "\nvcls, vdls = [vcl(*case) for case in CASES], [vdl(*case) for case in
             _VCL.replace("lsn - 1", "lsn") + _VDL + _APPLY,
             "That's the first record that *isn't* covered. The log is complete up to the LSN before it.",
         ),
+        "at-the-pgcl": Wrong(
+            _VCL.replace("lsn > pgcls", "lsn >= pgcls") + _VDL + _APPLY,
+            "A record exactly at its group's PGCL has four copies, like 103 in the table. Only one above it is a gap. "
+            "Do you compare with `>`?",
+        ),
         "above-the-vcl": Wrong(
             _VCL + "def vdl(cpls, complete):\n    return max(cpls)\n" + _APPLY,
             "1100 is above 1007: the log in between isn't complete, and a commit there could still be lost. Use only "
@@ -85,6 +90,7 @@ def check_rules(_region: RegionView, evidence: Evidence) -> Passed:
         "the-minimum": lambda _, pgcls: min(pgcls.values()),
         "the-maximum": lambda _, pgcls: max(pgcls.values()),
         "one-too-far": _first_uncovered,
+        "at-the-pgcl": lambda issued, pgcls: next(at - 1 for at, group in issued if at >= pgcls[group]),
     }.items():
         if vcls == [rule(*case) for case in CASES]:
             raise Mistake(name, seen, expected)

@@ -128,7 +128,10 @@ def check_candidates(_region: RegionView, evidence: Evidence) -> Passed:
     if kept in (_kept(2, _MORE[0]), _kept(3, _MORE[1])):
         raise Mistake("more-than-enough", seen, "The candidates that follow all four rules.")
     if not kept:
-        why = "Does `good` have a `return`? Try it by hand: `good(6, 4, 3)` follows all four rules."
+        why = (
+            "Does `good` have a `return`? And do rules 3 and 4 compare with `>=`? Just enough copies are enough. Try "
+            "it by hand: `good(6, 4, 3)` follows all four rules."
+        )
     elif extra := sorted((kept - right) & set(CANDIDATES)):
         broken = next(number for number, rule in enumerate(_RULES, 1) if not rule(*extra[0]))
         why = f"{extra[0]} breaks rule {broken}. Why does `good{extra[0]}` let it through?"

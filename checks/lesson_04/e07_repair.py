@@ -87,6 +87,14 @@ def check_repair(region: RegionView, evidence: Evidence) -> Passed:
             'Wait a moment, and run only `seconds = repair_time("b1")` again. The whole cell would destroy the copy '
             "once more.",
         )
+    if evidence.get("seconds") is None:
+        raise Mistake(
+            "no-time",
+            "`b1` has been rebuilt, but there's no number in `seconds`.",
+            "How long the repair took.",
+            "Did your cell ask before the repair was done? Until then, `repair_time` returns `None`. Ask in a loop, "
+            'until `seconds = repair_time("b1")` gives you a number.',
+        )
     seconds, segment = number(evidence, "seconds"), number(evidence, "segment")
     # A second try destroys the copy again, and on a loaded machine a repair may be done twice: any of them counts.
     repairs = [at for at, text in events if "has been rebuilt from" in text and at > destroyed[0]]

@@ -54,6 +54,29 @@ def verdict(exercise: str, region: Any, **evidence: Any) -> str:
 
 
 @pytest.mark.parametrize(
+    ("told", "named"),
+    [
+        ({}, "no-fault"),
+        ({1.0: node("c1", "killed")}, "one-node"),
+        ({5.0: "AZ us-west-2c is out (killed)."}, "sent-before"),
+        ({1.0: node("c1", "killed"), 5.0: "AZ us-west-2c is out (killed)."}, "sent-before"),
+    ],
+)
+def test_nobody_is_told_to_take_out_an_az_that_is_out(told: dict[float, str], named: str) -> None:
+    assert verdict("04.1", weather(told, {"from measurements": [(at(3).timestamp(),)]})).startswith(named)
+
+
+def test_the_reads_are_asked_for_while_the_commit_still_waits() -> None:
+    said = verdict("04.2", weather({1.0: "AZ us-west-2c is out (killed).", 2.0: node("a2", "killed")}, {}))
+    assert said.index("$READER") < said.index('"undo"')
+
+
+def test_a_position_that_is_off_by_one_is_named() -> None:
+    assert verdict("04.4", weather({}, {}), mine=1, others=[90, 20, 8]).startswith("the-fifth")
+    assert verdict("04.5", None, vcls=[102, 8, 1], vdls=[1000, 30, 0]).startswith("at-the-pgcl")
+
+
+@pytest.mark.parametrize(
     ("zones", "named"), [("a", "passed"), ("aabc", "passed"), ("abc", "mended"), ("c", "the-whole-az")]
 )
 def test_what_counts_is_how_many_nodes_came_back(zones: str, named: str) -> None:
@@ -91,12 +114,18 @@ def test_what_is_no_list_of_numbers_is_not_blamed_on_the_rule(vdls: Any, said: s
     ("kept", "said"),
     [
         ([], "`return`"),
+        ([], "`>=`"),
         ([[6, 4, 3], [6, 4, 4], [6, 5, 2]], "(6, 4, 4) breaks rule 4"),
         ([[6, 4, 3]], "(9, 5, 5) follows all four rules"),
     ],
 )
 def test_a_card_names_a_candidate_that_was_sorted_wrongly(kept: list[Any], said: str) -> None:
     assert said in verdict("04.6", None, kept=kept)
+
+
+def test_who_asked_before_the_repair_was_done_is_not_sent_to_look_for_a_return() -> None:
+    region = weather({1.0: node("b1", "destroyed"), 3.0: node("b1", "rebuilt from a1")}, {})
+    assert verdict("04.7", region, seconds=None, segment=10).startswith("no-time")
 
 
 @pytest.mark.parametrize(("seconds", "named"), [(2.0, "passed"), (5.0, "passed"), (10.0, "other-time")])
