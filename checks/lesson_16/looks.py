@@ -9,7 +9,7 @@ from aurora_lab.course.exercises import Copied, Evidence, Mistake, need
 from aurora_lab.course.region_view import RegionView, Row
 from aurora_lab.course.stages.lesson_16 import INCIDENTS, MIGRATION, USERS, culprit
 
-from ..looks import cluster_of, moment, names, rows_of, running_writer
+from ..looks import alone, cluster_of, meant, moment, names, rows_of, running_writer
 
 CLUSTER, DATABASE = "pizza", "pizza"
 LOOKS, LOOK_SECONDS = 15, 0.1
@@ -73,8 +73,9 @@ def the_incident(region: RegionView, number: int) -> Now:
 
 def named(region: RegionView, now: Now, evidence: Evidence, name: str) -> str:
     """First: was the cause named? Returns the wait. Raises Mistake."""
-    told = need(evidence, name)
+    told = meant(need(evidence, name))
     parts = told.split(",") if isinstance(told, str) else told
+    parts = [alone(part) for part in parts] if isinstance(parts, list) else parts
     if not isinstance(parts, list) or len(parts) != 2 or "?" in parts:
         raise Mistake(
             "not-named",

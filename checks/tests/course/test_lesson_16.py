@@ -70,6 +70,7 @@ def verdict(
         ("16.2", ["transactionid", 4711], ""),
         ("16.2", ["4711", "Lock: transactionid"], ""),
         ("16.2", "Lock: transactionid, Stocktake", ""),
+        ("16.2", [["transactionid"], {"pid": 4711}], ""),
         ("16.5", ["relation", 4712], ""),
         ("16.2", ["transactionid", 4713], "other-program"),
         ("16.2", ["transactionid", "the tills"], "other-program"),

@@ -91,7 +91,8 @@ def test_a_renamed_cluster_is_named_and_the_advice_helps() -> None:
 ABOUT_THE_FORM = {"not-a-number", "not-numbers", "not-text", "not-names", "not-a-dictionary"}
 """Mistakes of the shared readers, whose cards show the value and the form that is expected."""
 NAMES_THE_SLIP = {
-    "00.1": {"a-list", "more-than-the-version"},
+    "00.1": {"a-list"},
+    "00.5": {"something-else"},
     "01.6": {"not-a-list"},
     "03.3": {"a-string"},
     "05.6": {"lists-in-a-list"},
