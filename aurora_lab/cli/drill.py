@@ -8,7 +8,7 @@ import random
 import shutil
 import sys
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
 
 import click
@@ -28,6 +28,8 @@ from aurora_lab.region.outside import client
 
 NAMES = tuple(incident.name for incident in INCIDENTS)
 READERS, DATABASE = 2, "app"
+STRIKES = 5
+NOT_REACHED = "the drill ended before it got that far"
 PARAMETERS = {"rds.logical_replication": "1"}
 """What a blue/green deployment needs."""
 VARIABLES = "\n".join(f"{name:<24}{what}" for name, what in FOR_PEOPLE)
@@ -42,7 +44,8 @@ two readers, and finds it in the variables that it would have on AWS:
 {VARIABLES}
 
 Then the writer fails over, crashes, or vanishes; DNS keeps its old answers; and so on (--list). After each incident,
-the drill looks at what the database has stored. If the program ended or hangs, it is started again.
+the drill looks at what the database has stored. If the program ended or hangs, it is started again. What one strike
+hits is a matter of luck, so an incident that the program survives happens again (--strikes).
 
 If it also prints a line for each row that it believes to be stored, with the table and the row's key, the drill finds
 those that got lost:
@@ -52,8 +55,8 @@ confirmed orders 4711
 
 Where it can't tell, for example because a table has no key, it says "not checked".
 
-The exit code is 0 if all went well, and 1 if an incident shows a mistake. For CI, see --gap, --lost, --json and
---junit.
+The exit code is 0 if all went well, and 1 if an incident shows a mistake, or the drill couldn't finish one. For CI, see
+--gap, --lost, --json and --junit.
 """
 
 
@@ -80,7 +83,14 @@ The exit code is 0 if all went well, and 1 if an incident shows a mistake. For C
     type=click.FloatRange(0),
     default=Limits.gap,
     show_default=True,
-    help="How many seconds the program may take to write again, once the database can.",
+    help="How many seconds the program may take to write again, once the database can, beyond its usual pauses.",
+)
+@click.option(
+    "--strikes",
+    type=click.IntRange(1),
+    default=STRIKES,
+    show_default=True,
+    help="How often the program has to survive each incident. Those that change the cluster happen once.",
 )
 @click.option("--lost", type=click.IntRange(0), default=0, help="How many confirmed rows may be missing.")
 @click.option(
@@ -111,6 +121,7 @@ def drill_command(
     cluster: str | None,
     sign_in: str,
     gap: float,
+    strikes: int,
     lost: int,
     twice: int,
     restart: bool,
@@ -132,31 +143,59 @@ def drill_command(
         raise CommandError(f"There is no program {command[0]!r} here.")
     seed = random.SystemRandom().randrange(1 << 16) if seed is None else seed
     limits = Limits(gap, lost, twice)
-    with context.console(error=True).status("starting a region") as status:
-        place = (
-            _known(cluster)
-            if cluster
-            else own_cluster(
-                "drill", READERS, status.update, database=DATABASE, sign_in=sign_in, parameters=PARAMETERS
-            )
-        )
-        with place as found, log.open("w", encoding="utf-8") if log else nullcontext() as printed:
-            variables = environment(found, os.environ)
-            with found_by_name(found.addresses(), variables) as way:
-                program = Program(command, variables, way, printed)
-                left_out = _left_out(found, only) if cluster else {}
-                drill = Drill(
-                    found, program, limits, seed, status.update, left_out=left_out, restarts=restart
+    chosen = [incident for incident in INCIDENTS if not only or incident.name in only]
+    done: list[Outcome] = []
+
+    def so_far() -> list[Outcome]:
+        seen = {outcome.incident for outcome in done}
+        rest = [each for each in chosen if each.name not in seen]
+        return [
+            *done,
+            *(Outcome(each.name, each.what, skipped=NOT_REACHED, went_wrong=True) for each in rest),
+        ]
+
+    def keep(outcome: Outcome) -> None:
+        done.append(outcome)
+        if junit:
+            junit.write_bytes(report.as_junit(so_far(), seed))
+
+    try:
+        with context.console(error=True).status("starting a region") as status:
+            place = (
+                _known(cluster)
+                if cluster
+                else own_cluster(
+                    "drill", READERS, status.update, database=DATABASE, sign_in=sign_in, parameters=PARAMETERS
                 )
-                outcomes = _run(drill, only)
-    if junit:
-        junit.write_bytes(report.as_junit(outcomes, seed))
+            )
+            with place as found, log.open("w", encoding="utf-8") if log else nullcontext() as printed:
+                variables = environment(found, os.environ)
+                with found_by_name(found.addresses(), variables) as way:
+                    Drill(
+                        found,
+                        Program(command, variables, way, printed),
+                        limits,
+                        seed,
+                        status.update,
+                        left_out=_left_out(found, only) if cluster else {},
+                        restarts=restart,
+                        strikes=strikes,
+                    ).run(chosen, keep=keep)
+    except DrillError as error:
+        raise CommandError(str(error)) from error
+    finally:
+        if done:
+            with suppress(OSError):  # the terminal may be closed
+                _show(so_far(), seed, as_json=as_json)
+    sys.exit(0 if all(outcome.passed for outcome in done) else 1)
+
+
+def _show(outcomes: Sequence[Outcome], seed: int, *, as_json: bool) -> None:
     if as_json:
         click.echo(json.dumps(report.as_data(outcomes, seed), indent=1, ensure_ascii=False))
     else:
         report.show(outcomes, context.console())
         click.echo(f"\nTo repeat this drill: --seed {seed}")
-    sys.exit(1 if any(outcome.mistakes for outcome in outcomes) else 0)
 
 
 @contextmanager
@@ -174,10 +213,3 @@ def _left_out(cluster: ProgramCluster, only: Sequence[str]) -> dict[str, str]:
         spread = "it would hit the other clusters of your region, too: name it with --only"
         found |= {each.name: spread for each in INCIDENTS if each.spreads}
     return {name: reason for name, reason in found.items() if name not in only}
-
-
-def _run(drill: Drill, only: Sequence[str]) -> list[Outcome]:
-    try:
-        return drill.run([incident for incident in INCIDENTS if not only or incident.name in only])
-    except DrillError as error:
-        raise CommandError(str(error)) from error

@@ -38,8 +38,8 @@ FOR_GRADERS = 3.0
 """How many times as long it may take where nobody waits for it, and the machine may be busy."""
 WIDTH = 92
 """The part of a line that JupyterLab shows beside its file list."""
-ELSEWHERE = re.compile(r" \(exercises? [^)]*\)| If something starts it again in production.*--restart\.")
-"""Advice for those who aren't in the exercise that it refers to, and have the command's options."""
+ELSEWHERE = re.compile(r" If something starts it again in production.*--restart\.")
+"""Advice for those who have the command's options."""
 
 
 class LearnersCluster(ProgramCluster):
@@ -119,7 +119,9 @@ def send_through(
             return None
     text = StringIO()
     report.show(
-        outcomes, Console(file=text, width=WIDTH, soft_wrap=True, highlight=False, force_jupyter=False)
+        outcomes,
+        Console(file=text, width=WIDTH, soft_wrap=True, highlight=False, force_jupyter=False),
+        examples=False,  # writing them is the exercise
     )
     to_stdout("\n" + ELSEWHERE.sub("", text.getvalue().rstrip()))
     return cuts if cuts and cuts.came_through else None

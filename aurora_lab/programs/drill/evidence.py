@@ -65,6 +65,18 @@ SELECT extract(epoch FROM max(gap))::float FROM (
         UNION ALL SELECT at FROM aurora_lab_drill.writes WHERE at BETWEEN to_timestamp(%s) AND to_timestamp(%s)
     ) AS moments
 ) AS gaps"""
+STEADY = """
+SELECT place FROM (
+    SELECT place, count(DISTINCT transaction) AS times, min(at) AS first, max(at) AS last FROM aurora_lab_drill.writes
+    WHERE at BETWEEN to_timestamp(%s) AND to_timestamp(%s) GROUP BY place
+) AS tables, to_timestamp(%s) AS now
+WHERE times >= 4 AND now - last <= greatest(3 * (last - first) / times, '0.3 s') ORDER BY place"""
+"""Tables that the program was still writing to, again and again, when the incident began."""
+AT_WORK = """
+SELECT DISTINCT place FROM aurora_lab_drill.writes WHERE at > to_timestamp(%s)
+UNION SELECT place FROM aurora_lab_drill.writes JOIN pg_stat_activity ON pid = session AND backend_start < at
+WHERE at > to_timestamp(%s)"""
+"""Tables that were written since one moment, or since another by a session that is still there: it may just be done."""
 COUNTS = """
 SELECT floor((extract(epoch FROM at) - %s) / %s)::int, count(DISTINCT transaction) FROM aurora_lab_drill.writes
 WHERE at BETWEEN to_timestamp(%s) AND to_timestamp(%s) GROUP BY 1"""
@@ -143,6 +155,16 @@ def longest_gap(cluster: Observed, writer: str, begin: float, end: float) -> flo
     """The longest time without a write of the program between two moments, in seconds."""
     ((found,),) = ask(cluster, writer, LONGEST_GAP, begin, end, begin, end)
     return float(found)
+
+
+def steady_tables(cluster: Observed, writer: str, begin: float, end: float) -> set[str]:
+    """The tables that the program wrote all the time between two moments."""
+    return {str(place) for (place,) in ask(cluster, writer, STEADY, begin, end, end)}
+
+
+def tables_at_work(cluster: Observed, writer: str, since: float, calm: float) -> set[str]:
+    """The tables that it has written since a moment, or whose sessions from the `calm` before have lived on."""
+    return {str(place) for (place,) in ask(cluster, writer, AT_WORK, since, calm)}
 
 
 def counts(cluster: ProgramCluster, writer: str, begin: float, end: float, width: float) -> list[int]:

@@ -6,7 +6,13 @@ import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
+from aurora_lab.programs.drill import examples
+
 ERROR = re.compile(r"error|exception|fatal|panic", re.IGNORECASE)
+OF_A_CONNECTION = re.compile(
+    r"connect|closed|socket|server|pipe|EOF|time(d |-)?out|pool|sql|postgres|\bpg|\bpq\b|\b(08|57P)\w{2,3}\b",
+    re.IGNORECASE,
+)
 LAST_CHARACTERS = 160
 UNHEARD = "'error' event"
 NOTICEABLE_SECONDS = 0.5
@@ -50,8 +56,33 @@ class Outcome:
     note: str = ""
     skipped: str = ""
     """Why the incident could not happen; then the rest says nothing."""
+    went_wrong: bool = False
+    """Whether it was left out because the drill itself failed, or was ended."""
     mistakes: list[str] = field(default_factory=list)
     """Keys of MISTAKES."""
+    pace: float = 0.0
+    """The longest time between two writes of the program before the incident, in seconds."""
+    silent: list[str] = field(default_factory=list)
+    """Tables that it wrote steadily before, and no longer does, though it writes others."""
+    driver: str = ""
+    """The driver that it seems to use."""
+    strikes: int = 1
+    """How often the incident happened. The figures are those of the worst time."""
+
+    @property
+    def held(self) -> int:
+        """How often the program came through. Its first mistake ends the strikes."""
+        return 0 if self.skipped else self.strikes - bool(self.mistakes)
+
+    @property
+    def passed(self) -> bool:
+        return not (self.mistakes or self.went_wrong)
+
+    @property
+    def examples(self) -> list[str]:
+        """Lines of code that mend its mistakes."""
+        kinds = (MISTAKES[name].kind(self) or name for name in self.mistakes)
+        return [line for kind in kinds for line in examples.example(kind, self.driver)]
 
     @property
     def delay(self) -> float:
@@ -83,12 +114,21 @@ class Outcome:
 class Mistake:
     seen: Callable[[Outcome, Limits], bool]
     say: Callable[[Outcome], str]
+    kind: Callable[[Outcome], str] = lambda _outcome: ""
+    """Which of `examples.EXAMPLES` mends it, if not the one of its own name."""
 
 
 def last_error(lines: Sequence[str]) -> str:
     """The last line with an error; empty if there is none."""
     errors = [line for line in lines if ERROR.search(line) and not line.startswith((" ", "\t"))]
     return errors[-1].strip() if errors else ""
+
+
+def new_error(lines: Sequence[str], before: Sequence[str]) -> str:
+    """The last error about a connection, unless the program printed the same when all was well; empty if none."""
+    usual = {re.sub(r"\d+", "", line) for line in before}
+    new = [line for line in lines if re.sub(r"\d+", "", line) not in usual]
+    return last_error([line for line in new if OF_A_CONNECTION.search(line)])
 
 
 def last_words(lines: Sequence[str]) -> str:
@@ -104,7 +144,7 @@ def _ended(outcome: Outcome) -> str:
     last = outcome.last_line[:LAST_CHARACTERS]
     said = f". It said: {last}" if last else "."
     mend = (
-        "Catch the error, open a new connection, and repeat the whole transaction (exercise 08.9). If something starts "
+        "Catch the error, open a new connection, and repeat the whole transaction. If something starts "
         "it again in production, try the drill with --restart."
     )
     if UNHEARD in last:
@@ -118,7 +158,7 @@ def _ended(outcome: Outcome) -> str:
 def _old_password(outcome: Outcome) -> str:
     return (
         f"{_many(outcome.refused_logins, 'login')} of it failed: its password or token was no longer valid.\n"
-        "For each new connection, read the password from Secrets Manager, or make a new token (exercises 14.6, 14.7)."
+        "For each new connection, read the password from Secrets Manager, or make a new token."
     )
 
 
@@ -126,7 +166,7 @@ def _writes_to_a_reader(outcome: Outcome) -> str:
     return (
         f"Its connections led to a reader, which refused {_many(outcome.refused_writes, 'write')}.\n"
         "A pool's usual test (SELECT 1) works on a reader, too. Close a connection after SQLSTATE 25006, or have the "
-        "pool check that pg_is_in_recovery() is false (exercise 14.9)."
+        "pool check that pg_is_in_recovery() is false."
     )
 
 
@@ -138,32 +178,39 @@ def _hangs(outcome: Outcome) -> str:
         return (
             f"{seen} It said: {outcome.last_line[:LAST_CHARACTERS]}\n"
             "Have it close its connections after an error, so that the next try opens a new one. Many libraries go on "
-            "with a dead connection, and a pool may have several (exercise 08.4)."
+            "with a dead connection, and a pool may have several."
         )
     return (
         f"{seen}\n"
         "Have it notice a dead connection (in libpq: keepalives_idle=1, keepalives_interval=1), or limit how long it "
-        "waits for an answer. Then have it connect again (exercise 08.4)."
+        "waits for an answer. Then have it connect again."
+    )
+
+
+def _stopped_in_part(outcome: Outcome) -> str:
+    said = f" It said: {outcome.last_line[:LAST_CHARACTERS]}" if outcome.last_line else ""
+    return (
+        f"It went on, but wrote nothing more to {', '.join(outcome.silent)}, as it had all the time before.{said}\n"
+        "Did a thread or a worker end at its first error? Each one has to catch it, and open a new connection."
     )
 
 
 def _confirms_too_early(outcome: Outcome) -> str:
     return (
         f"It confirmed {_many(len(outcome.lost), 'row')} that never got stored, such as {outcome.lost[0]}.\n"
-        "Confirm a write only once COMMIT has returned without an error (exercise 08.6)."
+        "Confirm a write only once COMMIT has returned without an error."
     )
 
 
 def _stores_twice(outcome: Outcome) -> str:
     return (
         f"It stored {_many(outcome.twice, 'transaction')} twice: no answer came the first time, so it tried again.\n"
-        "Give each one a key before the first try, and use the same key in all tries, with ON CONFLICT DO NOTHING "
-        "(exercise 08.9)."
+        "Give each one a key before the first try, and use the same key in all tries, with ON CONFLICT DO NOTHING."
     )
 
 
 def _is_back(outcome: Outcome, limits: Limits) -> bool:
-    return outcome.wrote_again and outcome.delay <= limits.gap
+    return outcome.wrote_again and outcome.delay <= limits.gap + outcome.pace
 
 
 def _sees_a_hang(outcome: Outcome, limits: Limits) -> bool:
@@ -172,15 +219,23 @@ def _sees_a_hang(outcome: Outcome, limits: Limits) -> bool:
 
 
 MISTAKES = {
-    "ended": Mistake(lambda outcome, _: outcome.exit_code is not None, _ended),
+    "ended": Mistake(
+        lambda outcome, _: outcome.exit_code is not None,
+        _ended,
+        lambda outcome: examples.UNHEARD if UNHEARD in outcome.last_line else "",
+    ),
     "old password": Mistake(
         lambda outcome, limits: outcome.refused_logins > 0 and not _is_back(outcome, limits), _old_password
     ),
     "writes to a reader": Mistake(
         lambda outcome, limits: outcome.refused_writes > 0 and not _is_back(outcome, limits),
         _writes_to_a_reader,
+        lambda _outcome: examples.KEEPS,
     ),
-    "hangs": Mistake(_sees_a_hang, _hangs),
+    "hangs": Mistake(
+        _sees_a_hang, _hangs, lambda outcome: examples.KEEPS if outcome.last_line else examples.WAITS
+    ),
+    "stopped in part": Mistake(lambda outcome, _: bool(outcome.silent), _stopped_in_part),
     "confirms too early": Mistake(
         lambda outcome, limits: len(outcome.lost) > limits.lost, _confirms_too_early
     ),

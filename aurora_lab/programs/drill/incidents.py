@@ -90,7 +90,10 @@ def _fail_over(scene: Scene) -> None:
 
 
 def _failover(scene: Scene) -> Iterator[None]:
+    cluster, writer = scene.cluster, scene.cluster.roles()[0]
     _fail_over(scene)
+    # The call only asks for it. Until it happens, any program writes on.
+    cluster.until(lambda: cluster.roles()[0] != writer, "another instance writes")
     yield
 
 

@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import IO
 
+from aurora_lab.programs.drill.examples import driver_of
 from aurora_lab.programs.names import Way
 from aurora_lab.runtime import owned
 
@@ -73,6 +74,11 @@ class Program:
         """None while it runs."""
         return self._process.poll() if self._process else None
 
+    @property
+    def driver(self) -> str:
+        """The driver that it seems to use, while it runs."""
+        return driver_of(self._process.pid) if self._process else ""
+
     def last_lines(self, since: float = 0.0) -> list[str]:
         """What it printed last, without the writes that it confirmed. `since` is in seconds since the epoch."""
         if self._reader is not None and self.exit_code is not None:
@@ -95,11 +101,12 @@ class Program:
             self._note.unlink(missing_ok=True)
 
     def _read(self, output: IO[str]) -> None:
-        for line in output:
-            self._lines.append((time.time(), line.rstrip("\n")))
-            if found := CONFIRMED.search(line):
-                table = found[1].rpartition(".")[2].strip('"')
-                self.claims.append(Claim(time.time(), table, found[2].strip("\"'")))
-            if self._log is not None:
-                self._log.write(line)
-                self._log.flush()
+        with output:
+            for line in output:
+                self._lines.append((time.time(), line.rstrip("\n")))
+                if found := CONFIRMED.search(line):
+                    table = found[1].rpartition(".")[2].strip('"')
+                    self.claims.append(Claim(time.time(), table, found[2].strip("\"'")))
+                if self._log is not None:
+                    self._log.write(line)
+                    self._log.flush()

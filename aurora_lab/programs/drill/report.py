@@ -25,9 +25,13 @@ def picture(transactions: Sequence[int]) -> str:
     return "".join(LEVELS[max(1, round(each / most * 8))] if each else NOTHING for each in shown)
 
 
-def show(outcomes: Sequence[Outcome], console: Console) -> None:
+def show(outcomes: Sequence[Outcome], console: Console, *, examples: bool = True) -> None:
+    """A line for each incident, then what is to be said of each; with `examples`, code that mends its mistakes."""
+    several = any(outcome.strikes > 1 for outcome in outcomes)
     table = Table(box=None, pad_edge=False, header_style="bold", padding=(0, 2, 0, 0))
     table.add_column("incident")
+    if several:
+        table.add_column("held", justify="right")
     for name in ("database\naway", "your program\nback after", "lost", "twice"):
         table.add_column(name, justify="right")
     table.add_column(f"\nstored transactions, a mark for {MARK_SECONDS:g} s")
@@ -38,6 +42,7 @@ def show(outcomes: Sequence[Outcome], console: Console) -> None:
         back = f"{outcome.gap:.1f} s" if outcome.wrote_again else "not back"
         table.add_row(
             f"[{'red' if outcome.mistakes else 'green'}]{'✗' if outcome.mistakes else '✓'}[/] {outcome.incident}",
+            *([f"{outcome.held} of {outcome.strikes}"] if several else []),
             f"{outcome.away:.1f} s",
             back,
             "not checked" if outcome.unchecked and not outcome.lost else str(len(outcome.lost)),
@@ -48,7 +53,8 @@ def show(outcomes: Sequence[Outcome], console: Console) -> None:
     for outcome in outcomes:
         console.print()
         console.print(f"When {outcome.what}:", style="bold", markup=False)
-        console.print(*(f"  {line}" for line in outcome.sentence.splitlines()), sep="\n", markup=False)
+        lines = [*outcome.sentence.splitlines(), *(outcome.examples if examples else ())]
+        console.print(*(f"  {line}" for line in lines), sep="\n", markup=False)
 
 
 def as_data(outcomes: Sequence[Outcome], seed: int) -> dict[str, Any]:
@@ -56,12 +62,14 @@ def as_data(outcomes: Sequence[Outcome], seed: int) -> dict[str, Any]:
         {
             **asdict(outcome),
             "delay": outcome.delay,
-            "passed": not outcome.mistakes,
+            "held": outcome.held,
+            "passed": outcome.passed,
+            "examples": outcome.examples,
             "sentence": outcome.sentence,
         }
         for outcome in outcomes
     ]
-    return {"seed": seed, "passed": not any(outcome.mistakes for outcome in outcomes), "incidents": listed}
+    return {"seed": seed, "passed": all(outcome.passed for outcome in outcomes), "incidents": listed}
 
 
 def as_junit(outcomes: Sequence[Outcome], seed: int) -> bytes:
@@ -70,12 +78,14 @@ def as_junit(outcomes: Sequence[Outcome], seed: int) -> bytes:
     suite = ElementTree.Element(
         "testsuite", name=f"aurora-lab drill, seed {seed}", tests=str(len(outcomes)), failures=str(failed)
     )
+    suite.set("errors", str(sum(outcome.went_wrong for outcome in outcomes)))
     for outcome in outcomes:
         case = ElementTree.SubElement(
             suite, "testcase", classname="aurora-lab.drill", name=outcome.incident, time=f"{outcome.gap:.3f}"
         )
         if outcome.skipped:
-            ElementTree.SubElement(case, "skipped", message=outcome.skipped)
+            kind = "error" if outcome.went_wrong else "skipped"
+            ElementTree.SubElement(case, kind, message=_printable(outcome.skipped))
         if outcome.mistakes:
             ElementTree.SubElement(case, "failure", message=_printable(outcome.sentence))
     return bytes(ElementTree.tostring(suite, encoding="utf-8", xml_declaration=True))

@@ -5,28 +5,33 @@ from __future__ import annotations
 import random
 import time
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
+
+import psycopg
+from botocore.exceptions import BotoCoreError, ClientError
 
 from aurora_lab.programs.cluster import READY_SECONDS, ProgramCluster
 from aurora_lab.programs.drill import evidence
-from aurora_lab.programs.drill.findings import Limits, Outcome, judge, last_error, last_words
+from aurora_lab.programs.drill.findings import Limits, Outcome, judge, last_words, new_error
 from aurora_lab.programs.drill.incidents import Incident, NotHereError, Scene
 from aurora_lab.programs.drill.program import Program
 from aurora_lab.programs.own_region import info_of
 from aurora_lab.programs.pulse import DrillPulse
-from aurora_lab.runtime.patience import Patience
+from aurora_lab.region.outside.client import RegionError
+from aurora_lab.runtime.patience import Patience, wait_until
 
 FIRST_WRITE_SECONDS = 60.0
 """On a busy machine, even a small Java program needs more than half of that."""
 CALM_SECONDS = 1.0
 """How long the program has to write before an incident, and after it."""
-SETTLING_SECONDS = 5.0
-PACES = (0.5, 1.0, 2.0, 4.0)
-"""How often a program writes: at least once in so many seconds."""
+PAUSE_SECONDS = 0.5
+"""A pause between two writes that is no interruption, however quick a program is otherwise."""
 MARK_SECONDS = 0.2
 """The time that one mark of the picture stands for."""
 LOOK_SECONDS = 0.05
 LAST_LINES = 10
+TROUBLE = (TimeoutError, RegionError, BotoCoreError, ClientError, psycopg.Error)
+"""What can go wrong with the cluster, or on the way to it, and is no fault of the program's."""
 
 
 class DrillError(Exception):
@@ -48,11 +53,13 @@ class Drill:
         restarts: bool = False,
         first_write: float = FIRST_WRITE_SECONDS,
         notes: str = "",
+        strikes: int = 1,
     ) -> None:
         """`left_out` has the reasons for incidents that aren't to happen, by their names.
 
         With `restarts`, the program is started again when it ends, and that is no mistake. It has `first_write` seconds
-        for its first write. A table `notes` keeps all that it wrote, and when.
+        for its first write. A table `notes` keeps all that it wrote, and when. An incident that can be repeated
+        happens up to `strikes` times, since it's a matter of luck what one strike hits.
         """
         self._cluster = cluster
         self._program = program
@@ -63,6 +70,9 @@ class Drill:
         self._restarts = restarts
         self._first_write = first_write
         self._notes = notes
+        self._strikes = strikes
+        self._works = False
+        """Whether the program runs, and has come through the last incident."""
         self._confirmed, self._looked = evidence.Confirmed(cluster), 0
         password = evidence.install(cluster)
         words = {
@@ -76,8 +86,14 @@ class Drill:
         }
         self._way = " ".join(f"{name}='{value}'" for name, value in words.items())
 
-    def run(self, incidents: Sequence[Incident], *, in_turn: bool = False) -> list[Outcome]:
-        """Raises DrillError if the program doesn't write at all.
+    def run(
+        self,
+        incidents: Sequence[Incident],
+        *,
+        in_turn: bool = False,
+        keep: Callable[[Outcome], None] = lambda _outcome: None,
+    ) -> list[Outcome]:
+        """`keep` gets each result as it comes. Raises DrillError if the program doesn't keep writing by itself.
 
         `in_turn`, the incidents keep their order, and the first mistake ends the drill.
         """
@@ -88,10 +104,10 @@ class Drill:
             stack.callback(evidence.remove, self._cluster, self._notes)
             pulse = stack.enter_context(closing(DrillPulse(lambda: self._way)))
             stack.callback(self._program.stop)
-            self._start(pulse)
             for incident in chosen:
                 outcomes.append(self._go_through(incident, pulse))
-                if in_turn and outcomes[-1].mistakes:
+                keep(outcomes[-1])
+                if in_turn and not outcomes[-1].passed:
                     break
         return outcomes
 
@@ -121,28 +137,47 @@ class Drill:
         return "\n".join(["It printed:", *lines]) if lines else "It printed nothing."
 
     def _go_through(self, incident: Incident, pulse: DrillPulse) -> Outcome:
-        cluster, program = self._cluster, self._program
+        """The worst of an incident's strikes."""
         if reason := self._left_out.get(incident.name):
             return Outcome(incident.name, incident.what, skipped=reason)
-        if program.exit_code is not None or time.time() - pulse.program_wrote > self._limits.gap:
-            program.stop()
-            self._start(pulse)
-        pace = self._settled(pulse)
-        time.sleep(self._chance.random())
-        outcome, scene = Outcome(incident.name, incident.what), Scene(cluster, self._chance)
-        refusals = evidence.Refusals(cluster)
-        self._progress(incident.what)
+        strikes: list[Outcome] = []
         try:
-            with incident.on(scene):
-                outcome.wrote_again = self._is_back(pulse, pace)
-                begin, end = scene.began, time.time()
-                # Undoing it may break a connection that only hung.
-                outcome.exit_code, said = program.exit_code, program.last_lines(scene.began)
+            for _ in range(1 if incident.stays else self._strikes):
+                strikes.append(self._strike(incident, pulse))
+                if strikes[-1].mistakes:
+                    break
         except NotHereError as error:
-            outcome.skipped = str(error)
-            return outcome
+            return Outcome(incident.name, incident.what, skipped=str(error))
+        except TROUBLE as error:
+            self._works = False
+            with suppress(*TROUBLE):
+                self._cluster.wait()
+            why = f"the drill itself failed, not your program ({' '.join(str(error).split()).rstrip('.')})"
+            return Outcome(incident.name, incident.what, skipped=why, went_wrong=True)
+        worst = max(strikes, key=lambda each: (bool(each.mistakes), each.delay))
+        worst.strikes = len(strikes)
+        worst.unchecked = sorted({table for each in strikes for table in each.unchecked})
+        return worst
+
+    def _strike(self, incident: Incident, pulse: DrillPulse) -> Outcome:
+        """Raises NotHereError, and TROUBLE."""
+        cluster, program = self._cluster, self._program
+        calm, pace = self._at_work(pulse)
+        outcome = Outcome(incident.name, incident.what, pace=pace, driver=program.driver)
+        refusals, usual = evidence.Refusals(cluster), program.last_lines(calm)
+        scene = Scene(cluster, self._chance)
+        self._progress(incident.what)
+        with incident.on(scene):
+            back = self._back(pulse, pace)
+            begin, end = scene.began, time.time()
+            outcome.wrote_again = back is not None
+            if back is not None:
+                outcome.silent = self._silent(calm, begin, back)
+            # Undoing it may break a connection that only hung.
+            outcome.exit_code, said = program.exit_code, program.last_lines(begin)
+        self._works = outcome.wrote_again and not outcome.silent
         outcome.note = scene.note
-        outcome.last_line = last_error(said) if outcome.exit_code is None else last_words(said)
+        outcome.last_line = new_error(said, usual) if outcome.exit_code is None else last_words(said)
         outcome.refused_writes, outcome.refused_logins = refusals.count()
         outcome.away = pulse.away(begin, end)
         cluster.wait()
@@ -158,37 +193,78 @@ class Drill:
         judge(outcome, self._limits)
         return outcome
 
-    def _settled(self, pulse: DrillPulse) -> float:
-        """Wait until the program writes steadily. Returns the seconds in which it writes at least once."""
-        for pace in PACES:
-            quiet_since, patience = time.time(), Patience(SETTLING_SECONDS)
-            while not patience.ends():
-                now = time.time()
-                if now - pulse.program_wrote > pace:
-                    quiet_since = now
-                if now - quiet_since > CALM_SECONDS:
-                    return pace
-                time.sleep(LOOK_SECONDS)
-        return PACES[-1]
+    def _at_work(self, pulse: DrillPulse) -> tuple[float, float]:
+        """See that the program writes steadily. Returns since when, and its pace. Raises DrillError."""
+        if not self._works:
+            self._program.stop()
+            self._start(pulse)
+        calm, pace = time.time(), self._pace(pulse)
+        if pace is not None and pace > CALM_SECONDS:  # it may only have paused as it started
+            again = self._pace(pulse)
+            pace = again and min(pace, again)
+        time.sleep(self._chance.random())
+        if pace is not None and (self._restarts or self._program.exit_code is None):
+            return calm, pace
+        if self._works:  # the last incident may have done that to it after all
+            self._works = False
+            return self._at_work(pulse)
+        code = self._program.exit_code
+        what = f"ended with exit code {code}"
+        if code is None:
+            what = f"wrote nothing more for {self._first_write:.0f} s"
+        raise DrillError(
+            f"The program {what}, though nothing had happened to its cluster since its start. It has to keep "
+            f"writing. {self._said()}"
+        )
 
-    def _is_back(self, pulse: DrillPulse, pace: float) -> bool:
-        """Wait until the program has written for a while after the incident; False if it doesn't in time."""
-        quiet_since = time.time()
-        database, program = Patience(READY_SECONDS), Patience(self._limits.gap + CALM_SECONDS)
+    def _pace(self, pulse: DrillPulse) -> float | None:
+        """Watch the program write for a while. The longest time between two writes; None if it stops."""
+        last, pace, patience = pulse.program_wrote, 0.0, Patience(self._first_write)
+        until = time.time() + CALM_SECONDS
+        while last < until:
+            wrote = pulse.program_wrote
+            pace, last = max(pace, wrote - last), wrote
+            if not self._runs() or patience.ends(last):
+                return None
+            time.sleep(LOOK_SECONDS)
+        return pace
+
+    def _runs(self) -> bool:
+        """Whether the program runs, or has just been started again."""
+        if self._program.exit_code is not None and self._restarts:
+            self._program.stop()
+            self._program.start()
+            return True
+        return self._program.exit_code is None
+
+    def _back(self, pulse: DrillPulse, pace: float) -> float | None:
+        """Wait until the program has written for a while after the incident: since when; None if it doesn't in time."""
+        allowed, pause = self._limits.gap + CALM_SECONDS + pace, max(PAUSE_SECONDS, 2 * pace)
+        steady_since = time.time()
+        database, program = Patience(READY_SECONDS), Patience(allowed)
         while not (database.ends() or program.ends()):
             now = time.time()
             if pulse.beats:
                 database = Patience(READY_SECONDS)
             else:
-                quiet_since, program = now, Patience(self._limits.gap + CALM_SECONDS)
-            if now - pulse.program_wrote > pace:
-                quiet_since = now
-            if now - quiet_since > CALM_SECONDS:
-                return True
-            if self._program.exit_code is not None:
-                if not self._restarts:
-                    break
-                self._program.stop()
-                self._program.start()
+                steady_since, program = now, Patience(allowed)
+            if now - pulse.program_wrote > pause:
+                steady_since = now
+            if now - steady_since > CALM_SECONDS and pulse.program_wrote > steady_since:
+                return steady_since
+            if not self._runs():
+                break
             time.sleep(LOOK_SECONDS)
-        return False
+        return None
+
+    def _silent(self, calm: float, begin: float, back: float) -> list[str]:
+        """The tables that the program wrote from `calm` until `begin`, and doesn't in time now that it's `back`."""
+        cluster, writer = self._cluster, self._cluster.roles()[0]
+        silent = evidence.steady_tables(cluster, writer, calm, begin)
+
+        def all_written() -> bool:
+            silent.difference_update(evidence.tables_at_work(cluster, writer, back, calm))
+            return not silent or self._program.exit_code is not None
+
+        wait_until(all_written, self._limits.gap, PAUSE_SECONDS)
+        return sorted(silent) if self._program.exit_code is None else []

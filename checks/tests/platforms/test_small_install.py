@@ -119,7 +119,7 @@ def test_a_program_goes_through_a_failover(small: Small) -> None:
     (small.folder / "worker.py").write_text(WORKER)
     done = small.run(
         *("aurora-lab", "drill", "--only", "failover", "--sign-in", "secret", "--gap", "20"),
-        *("--", "python", "worker.py"),
+        *("--strikes", "1", "--", "python", "worker.py"),
     )
     assert done.returncode == 0, done.stdout + done.stderr
 

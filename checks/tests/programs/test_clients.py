@@ -133,7 +133,7 @@ def drills(
     command, variables = started(program, request)
 
     def drill(seed: int, only: Sequence[str]) -> list[dict[str, Any]]:
-        options = ["--json", "--seed", str(seed), *(f"--only={name}" for name in only)]
+        options = ["--json", "--strikes=1", "--seed", str(seed), *(f"--only={name}" for name in only)]
         done = subprocess.run(
             [sys.executable, "-m", "aurora_lab.cli", "drill", *options, "--", *command],
             env={**os.environ, **variables},

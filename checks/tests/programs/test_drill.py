@@ -3,27 +3,32 @@
 from __future__ import annotations
 
 import json
+import random
 import subprocess
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 from xml.etree import ElementTree
 
 import pytest
+from click.testing import CliRunner
 
+from aurora_lab.cli import drill as command
 from aurora_lab.programs.drill import report
 from aurora_lab.programs.drill.findings import MISTAKES, Limits, Outcome, judge, last_words
-from aurora_lab.programs.drill.incidents import INCIDENTS
+from aurora_lab.programs.drill.incidents import INCIDENTS, Incident, Scene, Strike
 
 DRILL = (sys.executable, "-m", "aurora_lab.cli", "drill")
 STUBBORN = """
 import os, time, psycopg
 
-session, number = None, 0
+session, number = None, None
 while True:
     try:
         session = session or psycopg.connect(os.environ["DATABASE_URL"], autocommit=True, connect_timeout=2)
-        if not number:
-            session.execute("create table orders (number int primary key, cups int)")
+        if number is None:
+            session.execute("create table if not exists orders (number int primary key, cups int)")
+            (number,) = session.execute("select count(*) from orders").fetchone()
         session.execute("insert into orders values (%s, 2) on conflict do nothing", [number])
         print("confirmed orders", number)
         number += 1
@@ -40,22 +45,45 @@ while True:
     session.execute("insert into orders (cups) values (2)")
     time.sleep(0.02)
 """
+HALF = f"""
+import threading
+threading.Thread(target=exec, args=[{TRUSTING.replace("orders", "jobs")!r}, {{}}]).start()
+{STUBBORN}"""
+"""Its first thread ends with its connection; the other one goes on."""
+BY_ITSELF = (
+    TRUSTING.replace("while True:", "for _ in range(3):") + "raise SystemExit('config.toml is missing')"
+)
+NOISY = f"""
+import threading, time
+
+def complain():
+    while True:
+        print("cache error: no connection", time.time())
+        time.sleep(0.3)
+
+threading.Thread(target=complain, daemon=True).start()
+{STUBBORN.replace("connect_timeout=2", "connect_timeout=2, keepalives=0")}"""
 
 
 def drill(folder: Path, source: str, *options: str) -> tuple[int, str, str]:
     """The exit code of a drill, and what it printed."""
     program = folder / "orders.py"
     program.write_text(source, encoding="utf-8")
-    command = [*DRILL, "--seed", "1", *options, "--", sys.executable, str(program)]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+    words = [*DRILL, "--seed", "1", "--strikes", "1", *options, "--", sys.executable, str(program)]
+    done = subprocess.run(words, capture_output=True, text=True, timeout=280, check=False)
     return done.returncode, done.stdout, done.stderr
 
 
 def test_a_program_that_connects_again_passes(tmp_path: Path) -> None:
-    code, said, errors = drill(tmp_path, STUBBORN, "--only", "failover", "--only", "cut", "--json")
+    code, said, errors = drill(
+        tmp_path, STUBBORN, "--only", "failover", "--only", "cut", "--strikes=2", "--json"
+    )
     assert code == 0, said + errors
     found = {each["incident"]: each for each in json.loads(said)["incidents"]}
     assert found.keys() == {"failover", "cut"}
+    assert [(each["held"], each["strikes"], each["driver"]) for each in found.values()] == [
+        (2, 2, "psycopg")
+    ] * 2
     assert 0 < found["failover"]["away"] < 30
     assert found["failover"]["gap"] < found["failover"]["away"] + 5
 
@@ -73,6 +101,61 @@ def test_a_program_that_trusts_its_connection_ends(tmp_path: Path) -> None:
 def test_a_program_may_end_where_something_starts_it_again(tmp_path: Path) -> None:
     code, said, errors = drill(tmp_path, TRUSTING, "--only", "failover", "--restart")
     assert code == 0, said + errors
+
+
+def test_a_program_that_ends_by_itself_is_not_blamed_for_an_incident(tmp_path: Path) -> None:
+    code, said, errors = drill(tmp_path, BY_ITSELF, "--only", "failover")
+    assert (code, said) == (1, "")
+    assert "ended with exit code 1, though nothing had happened" in " ".join(errors.split())
+    assert "config.toml is missing" in errors
+
+
+@pytest.mark.ci("more programs in the drill", unless="aurora_lab/programs/drill/")
+@pytest.mark.parametrize(
+    ("source", "incident", "mistakes", "advice"),
+    [
+        pytest.param(HALF, "failover", ["stopped in part"], "nothing more to jobs", id="half"),
+        pytest.param(NOISY, "vanish", ["hangs"], "tcp_user_timeout", id="noisy"),
+        pytest.param(STUBBORN.replace("sleep(0.02)", "sleep(7)"), "reader", [], "", id="slow"),
+    ],
+)
+def test_the_verdict_is_true(
+    tmp_path: Path, source: str, incident: str, mistakes: list[str], advice: str
+) -> None:
+    code, said, errors = drill(tmp_path, source, "--only", incident, "--json")
+    assert code == bool(mistakes), said + errors
+    (found,) = json.loads(said)["incidents"]
+    assert found["mistakes"] == mistakes
+    assert advice in " ".join([found["sentence"], *found["examples"]])
+
+
+@pytest.mark.ci("more programs in the drill", unless="aurora_lab/programs/drill/")
+def test_an_incident_that_goes_wrong_costs_no_other_result(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def strike(error: BaseException) -> Strike:
+        def fails(_scene: Scene) -> Iterator[None]:
+            raise error
+
+        return fails
+
+    cut = next(each for each in INCIDENTS if each.name == "cut")
+    wrong = Incident("upgrade", "…", strike(TimeoutError("nothing has moved")))
+    ended = Incident("lag", "…", strike(KeyboardInterrupt()))
+    monkeypatch.setattr(command, "INCIDENTS", (wrong, cut, ended))
+    monkeypatch.setattr(random.Random, "sample", lambda _self, items, _count: items)
+    junit = tmp_path / "drill.xml"
+    options = ["--json", "--strikes=1", f"--junit={junit}", "--", sys.executable, "-c", STUBBORN]
+    done = CliRunner().invoke(command.drill_command, options)
+    assert done.exit_code != 0
+    found = json.loads(done.stdout)
+    assert [(each["incident"], each["passed"]) for each in found["incidents"]] == [
+        ("upgrade", False),
+        ("cut", True),
+        ("lag", False),
+    ]
+    assert "not your program (nothing has moved)" in found["incidents"][0]["sentence"]
+    assert [len(case) for case in ElementTree.parse(junit).getroot()] == [1, 0, 1]
 
 
 @pytest.mark.parametrize(
@@ -109,6 +192,7 @@ def outcome(**seen: object) -> Outcome:
         ({"refused_logins": 3, "wrote_again": False}, ["old password"]),
         ({"wrote_again": False}, ["hangs"]),
         ({"exit_code": 0, "wrote_again": False}, ["ended"]),
+        ({"silent": ["orders"]}, ["stopped in part"]),
         ({"lost": ["orders 7"]}, ["confirms too early"]),
         ({"twice": 1, "lost": ["orders 7"]}, ["confirms too early", "stores twice"]),
     ],
@@ -137,7 +221,9 @@ def test_every_mistake_can_be_said() -> None:
         exit_code=1, lost=["orders 7"], twice=2, refused_writes=1, refused_logins=1, last_line="Oh!"
     )
     for mistake in MISTAKES.values():
-        assert "exercise" in mistake.say(worst)
+        seen, advice = mistake.say(worst).split("\n")
+        assert min(len(seen), len(advice)) > 20
+        assert "exercise" not in advice  # a team has none
 
 
 def test_a_report_for_ci_holds_whatever_a_program_prints() -> None:

@@ -1,0 +1,86 @@
+"""What mends a mistake, in three lines for the driver that the program uses."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+import psutil
+
+DRIVERS = {
+    "asyncpg": "/asyncpg/",
+    "psycopg": "/psycopg",
+    "JDBC": "/libjvm.",
+    "node-postgres": "/bin/node",
+    "libpq": "/libpq",
+}
+"""How to know each by a file that its process has loaded. Drivers don't name themselves when they connect."""
+WAITS, KEEPS, UNHEARD = "waits without a limit", "keeps a bad connection", "hears no error"
+EARLY, TWICE = "confirms too early", "stores twice"
+ANY = "any driver"
+
+EXAMPLES: dict[str, dict[str, tuple[str, ...]]] = {
+    WAITS: {
+        "psycopg": (
+            "psycopg.connect(url, connect_timeout=3, tcp_user_timeout=3000,",
+            "                keepalives_idle=1, keepalives_interval=1, keepalives_count=3)",
+        ),
+        "asyncpg": ("pool = await asyncpg.create_pool(url, timeout=3, command_timeout=2)",),
+        "JDBC": ("jdbc:postgresql://HOST/DATABASE?connectTimeout=3&socketTimeout=2",),
+        "node-postgres": (
+            "new Pool({ connectionString, connectionTimeoutMillis: 3000, query_timeout: 3000 });",
+        ),
+        "libpq": (
+            "connect_timeout=3 tcp_user_timeout=3000",
+            "keepalives_idle=1 keepalives_interval=1 keepalives_count=3",
+        ),
+    },
+    KEEPS: {
+        "psycopg": (
+            "except psycopg.Error:",
+            "    connection.close()  # SQLAlchemy: engine.dispose(); Django: django.db.connection.close()",
+            "    raise",
+        ),
+        "asyncpg": (
+            "except (OSError, asyncpg.PostgresError, asyncpg.InterfaceError):",
+            "    await pool.expire_connections()",
+            "    raise",
+        ),
+        "JDBC": (
+            "} catch (SQLException error) {  // with HikariCP",
+            "    pool.getHikariPoolMXBean().softEvictConnections();",
+            "}",
+        ),
+        "node-postgres": (
+            "const client = await pool.connect();",
+            "try { await work(client); client.release(); }",
+            "catch (error) { client.release(true); throw error; }",
+        ),
+    },
+    UNHEARD: {"node-postgres": ("pool.on('error', console.error);",)},
+    EARLY: {ANY: ("INSERT INTO orders …;", "COMMIT;", "-- only now tell the customer")},
+    TWICE: {
+        ANY: (
+            "-- $1 is made once, before the first try",
+            "INSERT INTO orders (id, item) VALUES ($1, $2)",
+            "ON CONFLICT (id) DO NOTHING;",
+        )
+    },
+}
+
+
+def example(mistake: str, driver: str) -> list[str]:
+    """The lines to show below the advice; none if there are none for this driver."""
+    known = EXAMPLES.get(mistake, {})
+    name = driver if driver in known else ANY
+    return [f"With {name}:", *(f"    {line}" for line in known[name])] if name in known else []
+
+
+def driver_of(pid: int) -> str:
+    """The driver that a process or one of its children seems to use; empty if there's no telling."""
+    loaded: list[str] = []
+    with suppress(psutil.Error):
+        first = psutil.Process(pid)
+        for process in (first, *first.children(recursive=True)):
+            with suppress(psutil.Error, AttributeError):  # macOS doesn't tell
+                loaded += [part.path for part in process.memory_maps()]
+    return next((name for name, sign in DRIVERS.items() if any(sign in path for path in loaded)), "")
