@@ -117,7 +117,8 @@ def how_far(entry: Entry, done: Mapping[str, str]) -> str:
     solved = f"{len(entry.exercises) - len(left)} of {len(entry.exercises)} exercises solved."
     if due:
         return f"{solved} Next is {due[0]}."
-    rest = f"; {' and '.join(left)} can wait" if left else ""
+    listed = " and ".join(filter(None, (", ".join(left[:-1]), *left[-1:])))
+    rest = f"; {listed} can wait" if left else ""
     return f"{solved} The lesson is done{rest}."
 
 
