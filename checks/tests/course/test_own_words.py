@@ -132,6 +132,8 @@ def test_only_ones_own_answers_earn_points(lesson: str, tmp_path: Path) -> None:
         copies.append(solved(lesson, key, tmp_path).rename(copy))
     own, copied = grade_batch(copies, Options(runtime="embedded", seconds=600)).results
     assert [(item.item, item.seen) for item in own if not item.passed] == []
-    assert sum(item.points for item in copied) < sum(item.of for item in copied) / 2, json.dumps(
-        copied, default=str
+    # An answer without any of the words is the same for everybody, and a mistake before it costs it nothing.
+    foreign = [theirs for ours, theirs in zip(own, copied, strict=True) if ours.answer != theirs.answer]
+    assert sum(item.points for item in foreign) < sum(item.of for item in foreign) / 2, json.dumps(
+        foreign, default=str
     )
