@@ -184,7 +184,7 @@ lab.predict("02.2", choice)
 # | | CLI | boto3 |
 # |---|---|---|
 # | RDS | `create-db-instance-read-replica` | `rds.create_db_instance_read_replica` |
-# | Aurora (just to compare) | `create-db-instance` | `rds.create_db_instance(...)`, which `add` calls |
+# | Aurora, for comparison | `create-db-instance` | `rds.create_db_instance(...)`, which `add` calls |
 #
 # For a replica, you also name the source: `SourceDBInstanceIdentifier`. In the console, you'll find both under
 # "Actions" for the existing database.
@@ -230,8 +230,8 @@ lab.map()
 # ## 3 · Fail over
 #
 # `take_orders(host, first, last)` is the cash register. It takes orders one at a time, and resends any that didn't go
-# through. The fourth argument can be a function, which it calls halfway through. `partial(f, x)` makes one: it's the
-# call `f(x)`, saved for later.
+# through. The fourth argument can be a function, which it calls halfway through. To make one, write `partial(f, x)`:
+# that's the call `f(x)`, saved for later.
 #
 # **Predict.** rds-shop has a standby that serves nobody, and a replica that serves reads. The primary fails. Who takes
 # over?
@@ -379,7 +379,7 @@ def missing(host, first, last):
     try:
         return ask(host, query, last - first + 1, first, last)[0][0]
     except psycopg.Error as error:
-        return print("Nobody answers. Is an AZ still out?", error)
+        return print("Nobody answers. Did you skip a step?", error)
 
 
 # %% [markdown]

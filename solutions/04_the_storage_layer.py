@@ -396,8 +396,8 @@ lab.check("04.6")
 
 # %% [markdown]
 # With three copies in three AZs, no choice passes. The smallest one that does has **six** copies, with quorums of
-# 4 and 3. (These numbers are from AWS's 2017 and 2018 papers on Aurora and from an older FAQ. The 2026 user guide
-# doesn't state them [1.7].)
+# 4 and 3. (AWS's user guide mentions the six copies. The quorums are from its 2017 and 2018 papers on Aurora
+# [1.7].)
 #
 # ## 6 · Racing the next failure
 #

@@ -284,8 +284,8 @@ lab.predict("10.3", choice)
 # 1. Complete `move`: call `rds[to.name].switchover_global_cluster` with `GlobalClusterIdentifier` and
 #    `TargetDbClusterIdentifier`, the ARN of the cluster that should become the writer.
 # 2. Move to `ireland` while both are selling: `offices(lambda: move(...), bend=OREGON, cork=WORLD)`.
-# 3. The tour is over. Call `offices` again, with a move **back** to `oregon`. Give `bend` a better host this time, so
-#    that it sells both before the move and after it.
+# 3. The tour is over. Call `offices` again, with a move **back** to `oregon`. This time, give `bend` a host that
+#    lets it sell both before the move and after it.
 
 
 # %% exercise="10.3"
@@ -351,7 +351,8 @@ print("The writer is", writer())
 # 1. Have Ireland take over: `rds["ireland"].failover_global_cluster`, with the same two arguments as the switchover.
 #    It will be refused. The error names a third argument: set that to `True`.
 # 2. Run `ireland.settle()`, which waits until it's done.
-# 3. Sell Niamh her ticket. Compare her seat number with the newest receipt.
+# 3. Sell Niamh her ticket with `attempt`, through the global endpoint. Compare her seat number with the newest
+#    receipt.
 
 # %% exercise="10.4"
 ### BEGIN SOLUTION
