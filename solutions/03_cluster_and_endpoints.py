@@ -448,6 +448,7 @@ job = []
 # job = !PGOPTIONS="-c default_transaction_read_only=on" psql -h "$READER" -c "$JOB"
 ### END SOLUTION
 print(*job, sep="\n")
+for_others = os.environ.get("PGOPTIONS", "")  # what the next command would get
 
 # %% check="03.6"
 lab.check("03.6")

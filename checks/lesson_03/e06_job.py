@@ -52,6 +52,14 @@ _FOR_ALL = """select 1 from pg_db_role_setting
             '!PGOPTIONS="-c default_transaction_read_only=off" psql -q -h "$WRITER" '
             '-c "alter role clerk reset default_transaction_read_only"\n',
         ),
+        "for-the-notebook": Wrong(
+            _KEEP
+            + 'os.environ["PGOPTIONS"] = for_others = "-c default_transaction_read_only=on"\n'
+            + 'job = !psql -h "$READER" -c "$JOB" 2>&1\n',
+            "The job is harmless now, but so is every other command from this notebook: nobody can sell a ticket. Run "
+            '`del os.environ["PGOPTIONS"]`, and put the setting in front of this one `psql`.',
+            'del os.environ["PGOPTIONS"]\nfor_others = ""\n',
+        ),
         "turned-away": Wrong(
             _KEEP + 'job = !PGTARGETSESSIONATTRS=read-only psql -h "$READER" -c "$JOB" 2>&1\n',
             "psql hung up, because it found the writer behind the name. That saves the rows, but now the job can't "
@@ -63,7 +71,7 @@ _FOR_ALL = """select 1 from pg_db_role_setting
             "back? A forgotten job won't do that: run `$JOB` as is, and let PostgreSQL refuse it.",
         ),
     },
-    variables=("job",),
+    variables=("job", "for_others"),
     prediction=Prediction(
         "abc",
         "c",
@@ -113,6 +121,10 @@ def check_job(region: RegionView, evidence: Evidence) -> Passed:
             "for-everybody",
             "A user or a database has the setting, and so does everybody who connects.",
             "Only the job is read-only.",
+        )
+    if "read_only" in str(evidence.get("for_others")):  # earlier notebooks don't say
+        raise Mistake(
+            "for-the-notebook", "`PGOPTIONS` is still set after the job.", "Only the job is read-only."
         )
     came = [
         item
