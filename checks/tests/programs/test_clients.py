@@ -126,14 +126,14 @@ def started(program: Path, request: pytest.FixtureRequest) -> tuple[list[str], d
 
 
 def drills(
-    source: str, program: Path, request: pytest.FixtureRequest, incidents: Sequence[Sequence[str]]
+    source: str, program: Path, request: pytest.FixtureRequest, incidents: Sequence[Sequence[str]], *more: str
 ) -> list[list[dict[str, Any]]]:
     """What a drill with each seed says about the incidents that are meant for it."""
     program.write_text(source, encoding="utf-8")
     command, variables = started(program, request)
 
     def drill(seed: int, only: Sequence[str]) -> list[dict[str, Any]]:
-        options = ["--json", "--strikes=1", "--seed", str(seed), *(f"--only={name}" for name in only)]
+        options = ["--json", *more, "--seed", str(seed), *(f"--only={name}" for name in only)]
         done = subprocess.run(
             [sys.executable, "-m", "aurora_lab.cli", "drill", *options, "--", *command],
             env={**os.environ, **variables},
@@ -167,7 +167,7 @@ def test_the_drill_passes_what_is_right(
     names = [incident.name for incident in INCIDENTS if incident.name not in NOT_HERE]
     # Half of them for each seed: all of them would take ten minutes more.
     incidents = [names[seed % 2 :: 2] for seed in SEEDS]
-    found = drills(right, tmp_path / client.file, request, incidents)
+    found = drills(right, tmp_path / client.file, request, incidents, "--strikes=1")
     failed = [
         (seed, each) for seed, one in zip(SEEDS, found, strict=True) for each in one if each["mistakes"]
     ]
