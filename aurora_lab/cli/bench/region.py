@@ -17,8 +17,7 @@ import click
 import psutil
 import psycopg
 from jupyter_client.manager import KernelManager
-from rich.console import Console, JustifyMethod
-from rich.table import Table
+from rich.console import Console
 from rich.text import Text
 
 from aurora_lab.programs.cluster import CLASS, Login, ProgramCluster
@@ -202,7 +201,7 @@ class Row:
 
 
 class TableReport:
-    """A table that grows: each row is printed with the columns of the first."""
+    """A table that grows, with one line for each figure however narrow the output is."""
 
     def __init__(self, console: Console | None = None) -> None:
         self._console = console or Console()
@@ -218,14 +217,9 @@ class TableReport:
 
     def add(self, row: Row) -> None:
         self.kept &= row.kept is not False and not row.failure
-        table = Table(show_header=not self._begun, box=None, expand=True, pad_edge=False)
+        lines = [_line(row)] if self._begun else [HEAD, _line(row)]
         self._begun = True
-        # Shares of the width, not widths: every row's table has the same columns.
-        columns = COLUMNS if row.value is not None else FAILED
-        for name, share, justify in columns:
-            table.add_column(name, ratio=share, width=None if share else 6, justify=justify)
-        table.add_row(*(Text(cell) for cell in _cells(row)))
-        self._console.print(table)
+        self._console.print(Text("\n".join(lines)), soft_wrap=True)
 
 
 class JsonReport:
@@ -248,23 +242,17 @@ class JsonReport:
         self._begun = True
 
 
-COLUMNS: tuple[tuple[str, int | None, JustifyMethod], ...] = (
-    ("what", 5, "left"),
-    ("figure", 2, "right"),
-    ("floor", 4, "right"),
-    ("ratio", None, "right"),
-    ("promise", 3, "left"),
-)
-FAILED: tuple[tuple[str, int | None, JustifyMethod], ...] = (("what", 5, "left"), ("", 10, "left"))
+COLUMNS = "{:<68} {:>10}  {:<48} {:>6}  {}"
+HEAD = COLUMNS.format("what", "figure", "floor", "ratio", "promise")
 
 
-def _cells(row: Row) -> tuple[str, ...]:
+def _line(row: Row) -> str:
     if row.value is None:
-        return row.what, f"failed: {row.failure}"
+        return f"{row.what}  failed: {' '.join(row.failure.split())}"
     promise = f"{row.limit} {'kept' if row.kept else 'NOT KEPT'}" if row.limit else ""
     floor = f"{row.floor:.3g} {row.unit} ({row.floor_is})" if row.floor else ""
     ratio = f"{row.ratio:.2f}" if row.ratio else ""
-    return row.what, f"{_figure(row.value)} {row.unit}", floor, ratio, promise
+    return COLUMNS.format(row.what, f"{_figure(row.value)} {row.unit}", floor, ratio, promise).rstrip()
 
 
 def _figure(value: float) -> str:

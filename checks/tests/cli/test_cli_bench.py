@@ -23,7 +23,7 @@ class NoRegion:
 
 
 def broken(_bench: object) -> list[Row]:
-    raise RuntimeError("the disk [red] is full")
+    raise RuntimeError("the disk [red]\nis full")
 
 
 @pytest.fixture(autouse=True)
@@ -36,7 +36,7 @@ def _three_parts(monkeypatch: pytest.MonkeyPatch) -> None:
         "third": lambda _bench: [Row("a stop", 250.0, "ms")],
     }
     monkeypatch.setattr(command, "MEASUREMENTS", parts)
-    monkeypatch.setenv("COLUMNS", "160")
+    monkeypatch.setenv("COLUMNS", "20")  # narrower than any line
 
 
 def test_what_fails_is_named_and_the_others_stand(capsys: pytest.CaptureFixture[str]) -> None:
