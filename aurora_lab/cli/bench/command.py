@@ -28,12 +28,15 @@ PARTS = (
     "check",
     "drill",
 )
-"""The keys of `figures.MEASUREMENTS`, which takes long to import."""
+"""The keys of `MEASUREMENTS`."""
+ON_DISK = frozenset({"volume"})
+"""Parts that wait for flushes or fill a disk. The others run in memory, where that is possible."""
 
 
 @click.command("bench")
 @click.argument("what", type=click.Choice(WHAT), default="lab")
 @click.option("--only", multiple=True, type=click.Choice(PARTS), help="Measure this part of the lab.")
+@click.option("--large", is_flag=True, help="Also measure what grows: a large load, many readers and tables.")
 @click.option("--json", "as_json", is_flag=True, help="Print the figures as JSON.")
 @click.option(
     "--count", type=click.IntRange(1, 1000), default=20, help="For grade: submissions (default 20)."
@@ -45,7 +48,9 @@ PARTS = (
     help="For grade: how ours are kept apart.",
 )
 @home_option
-def bench_command(what: str, only: tuple[str, ...], as_json: bool, count: int, sandbox: str) -> None:
+def bench_command(
+    *, what: str, only: tuple[str, ...], large: bool, as_json: bool, count: int, sandbox: str
+) -> None:
     """Measure the lab on this machine, each figure beside its floor.
 
     It works on regions of its own, in a temporary folder, and takes some eight minutes. `bench grade`
@@ -54,11 +59,13 @@ def bench_command(what: str, only: tuple[str, ...], as_json: bool, count: int, s
     if what == "grade":
         if only:
             raise click.UsageError("--only names parts of the lab: it does not go with `bench grade`.")
+        if large:
+            raise click.UsageError("--large is for the lab. For `bench grade`, raise --count.")
         from aurora_lab.cli.bench.grade import run  # noqa: PLC0415 - it knows all of the grading
 
         sys.exit(run(count, as_json, sandbox))
 
-    sys.exit(measure_all(as_json, only))
+    sys.exit(measure_all(as_json, only, large))
 
 
 # `aurora-lab bench`: each figure beside its floor, measured in the same run.
@@ -67,7 +74,7 @@ def bench_command(what: str, only: tuple[str, ...], as_json: bool, count: int, s
 # little as possible: a bare HTTP server, PostgreSQL servers started by hand, a connection past the router.
 
 
-def measure_all(as_json: bool = False, only: Sequence[str] = ()) -> int:
+def measure_all(as_json: bool = False, only: Sequence[str] = (), large: bool = False) -> int:
     """Measure everything, or only some parts, and print each figure at once. Returns 0 if every promise was kept, else
     1.
     """
@@ -75,16 +82,16 @@ def measure_all(as_json: bool = False, only: Sequence[str] = ()) -> int:
     with Console(stderr=True).status("") as status, report:
         for title in only or MEASUREMENTS:
             status.update(f"measuring: {title}")
-            for row in _measured(title, MEASUREMENTS[title]):
+            for row in _measured(title, MEASUREMENTS[title], large):
                 report.add(row)
     return 0 if report.kept else 1
 
 
-def _measured(title: str, measure: Callable[[Bench], list[Row]]) -> list[Row]:
+def _measured(title: str, measure: Callable[[Bench], list[Row]], large: bool) -> list[Row]:
     """Run a measurement in its own region, so that a failed one doesn't affect the next."""
     try:
-        with own_home("bench", memory=measure is not _volume) as home:
-            bench = Bench(home)
+        with own_home("bench", memory=title not in ON_DISK) as home:
+            bench = Bench(home, large)
             if measure is not _ready:
                 bench.start()
             return measure(bench)
@@ -145,7 +152,6 @@ def _proxies(bench: Bench) -> list[Row]:
 
 
 def _volume(bench: Bench) -> list[Row]:
-    """On a disk, because commits wait for its flushes."""
     rows = []
     memory = volume.memory_of_nodes(bench) / MEBIBYTE
     for clients, least in ((1, 0.85), (8, 1.0)):

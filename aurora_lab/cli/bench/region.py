@@ -57,8 +57,10 @@ def until_answer(connect: Callable[[], psycopg.Connection[Any]], in_recovery: st
 class Bench:
     """A region, and the clusters that measurements create in it."""
 
-    def __init__(self, home: Home) -> None:
+    def __init__(self, home: Home, large: bool = False) -> None:
+        """`large`: also measure what grows, at ten times the usual size and more."""
         self.home = home
+        self.large = large
         self._numbers = count(1)
 
     def start(self) -> float:

@@ -6,6 +6,7 @@ import json
 from contextlib import nullcontext
 
 import pytest
+from click.testing import CliRunner
 
 from aurora_lab.cli.bench import command
 from aurora_lab.cli.bench.command import PARTS
@@ -15,8 +16,8 @@ from aurora_lab.cli.bench.region import Row
 class NoRegion:
     """Stands where the region under measurement would be."""
 
-    def __init__(self, _home: object) -> None:
-        """It has none."""
+    def __init__(self, _home: object, large: bool) -> None:
+        self.large = large
 
     def start(self) -> float:
         return 0.0
@@ -80,3 +81,11 @@ def test_json_and_a_part_alone(capsys: pytest.CaptureFixture[str]) -> None:
 def test_the_command_offers_what_there_is(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.undo()
     assert tuple(command.MEASUREMENTS) == PARTS
+
+
+def test_large_sizes_are_measured_when_asked_for(monkeypatch: pytest.MonkeyPatch) -> None:
+    parts = {"start": lambda bench: [Row("a large one" if bench.large else "a usual one", 1.0)]}
+    monkeypatch.setattr(command, "MEASUREMENTS", parts)
+    assert "a usual one" in CliRunner().invoke(command.bench_command).output
+    assert "a large one" in CliRunner().invoke(command.bench_command, ["--large"]).output
+    assert CliRunner().invoke(command.bench_command, ["grade", "--large"]).exit_code == 2
