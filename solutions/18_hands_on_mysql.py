@@ -8,12 +8,11 @@
 #     minutes: 60
 #     objectives:
 #       - bring a dump into Aurora MySQL, without the rights of root
-#       - change a server's settings without `my.cnf` or `SET GLOBAL`
 #       - add a reader, and say why it needs no relay log
 #       - get a client with one long-lived connection through a failover
 #       - rewind a cluster in place, and know what you lose
 #       - read the binlog, and say what it costs
-#     when_late: Leave out part 5 (18.5). Nothing later depends on it.
+#     when_late: Leave out part 4 (18.5). Nothing later depends on it.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -26,22 +25,19 @@
 # A school keeps its grades in MySQL, on a server under the stairs. Today you'll move them to **Aurora MySQL**. The SQL
 # and the drivers stay the same. What changes is everything you used to do as root.
 #
-# **This lesson needs MySQL's own programs.** If the lab doesn't have them yet, the first cell downloads them: about
-# 60 MB, once. If it can't, it tells you why. No other lesson needs them.
-#
-# It also needs Linux; WSL and the lab's container will do. On macOS, the lab can't tell MySQL's endpoints apart by name.
+# The first cell downloads MySQL (60 MB) if the lab doesn't have it yet. **This lesson needs Linux**; WSL and the lab's
+# container will do, but macOS won't.
 
 # %% [markdown] tags=["instructor"]
-# | exercise | 18.1 | 18.2 | 18.3 | 18.4 | 18.5 | 18.6 | 18.7 |
+# | exercise | 18.1 | 18.2 | 18.3 (extra) | 18.4 | 18.5 | 18.6 | 18.7 (extra) |
 # |---|---|---|---|---|---|---|---|
-# | minutes | 4 | 6 | 6 | 4 | 5 | 3 | 4 |
+# | minutes | 6 | 5 | 8 | 4 | 5 | 3 | 5 |
 #
 # Each machine downloads MySQL once. If a whole class would do that at the same time, have them run the first cell the
-# day before.
+# day before. On macOS, the lab can't tell MySQL's endpoints apart by name.
 
 # %%
 import os
-from contextlib import suppress
 from datetime import timedelta
 
 import boto3
@@ -60,11 +56,12 @@ ready = lab.mysql(needed=True)
 # New to AWS? A **cluster** holds the data, and its **instances** are the servers: one **writer**, and any readers. Each
 # runs in an Availability Zone (**AZ**), roughly a data center. Clients connect to an **endpoint**, a DNS name. `rds` is
 # AWS's API, and `school` is the lab's helper. Lesson 03 has the full tour.
-#
+
+# %% [markdown]
 # ### 18.1 Create it
 #
 # Create the cluster with `rds.create_db_cluster`. Then give it a writer with `school.add(name, zone)`: `school-a`, in
-# `us-west-2a`. That can take a minute. To start over, run `school.delete()`.
+# `us-west-2a`. That can take a minute. If you make a mistake, run `school.delete()`, and then the corrected cell.
 #
 # | argument | value |
 # |---|---|
@@ -94,16 +91,13 @@ lab.map()
 lab.check("18.1")
 
 # %% [markdown]
-# The next cell connects with `mysql`, which takes the password and the port from the environment. `@@aurora_server_id`
-# is the instance that answers. Do you prefer a terminal (File > New > Terminal)? Paste in the line that the cell prints.
+# Now connect with `mysql`. It takes the password and the port from the environment. `@@aurora_server_id` is the
+# instance that answers.
 
 # %%
 cluster = school.about()
 os.environ.update(WRITER=cluster["Endpoint"], READER=cluster["ReaderEndpoint"])
 os.environ.update(MYSQL_TCP_PORT=str(cluster["Port"]))
-FAMILY = "aurora-mysql" + cluster["EngineVersion"][:3]  # for later
-names = ("MYSQL_PWD", "MYSQL_TCP_PORT", "WRITER", "READER")
-print("export", *(f"{name}={os.environ[name]}" for name in names))
 # !mysql -h "$WRITER" -u teacher -t -e "select @@aurora_server_id, aurora_version()"
 
 # %% [markdown]
@@ -118,6 +112,7 @@ print("export", *(f"{name}={os.environ[name]}" for name in names))
 # %% [markdown]
 # None. Version 8.4 requires TLS by default [12.19]. The master user isn't root: it has no `SUPER` privilege [12.22]. And
 # every table uses the storage engine InnoDB, so convert any MyISAM tables before you move [12.12].
+# Settings live in *parameter groups*, which you can try in an extra at the end (18.3).
 #
 # ## 2 · The dump
 #
@@ -151,10 +146,11 @@ lab.predict("18.2", choice)
 # import without errors doesn't prove it.
 #
 # Real dumps are too big for an editor, so leave the file as it is, and filter it on its way in. For example,
-# `grep -v -e ONE -e TWO school.sql | mysql ...` leaves out the lines with either word. You can load it as often as you
-# like.
+# `grep -v -e ONE -e TWO school.sql | mysql ...` leaves out the lines with either word.
 
 # %% exercise="18.2" language="bash"
+# mysql -h "$WRITER" -u teacher school -e "drop view if exists averages;
+#   drop table if exists students, grades"  # every try starts from scratch
 # ### BEGIN SOLUTION
 # grep -v -e SQL_LOG_BIN -e GTID_PURGED -e DEFINER= school.sql |
 #   mysql -h "$WRITER" -u teacher --database=school
@@ -168,71 +164,9 @@ lab.check("18.2")
 # The lines that were refused are meant for setting up a replica. Next time, `mysqldump --set-gtid-purged=OFF` leaves
 # them out. The definer is sneakier: Aurora accepts one that doesn't exist [12.20], and you only find out when somebody
 # uses the view.
-#
-# ## 3 · No my.cnf
-#
-# **Predict.** A new student's name has 21 characters, and the column is a `varchar(12)`. The old server would refuse it.
-# What does this one do?
-#
-# - **a** it refuses the name, too
-# - **b** it stores the first 12
-# - **c** it stores all 21
-
-# %% predict="18.3"
-choice = "?"
-### BEGIN SOLUTION
-choice = "b"
-### END SOLUTION
-lab.predict("18.3", choice)
-
-# %%
-# !mysql -h "$WRITER" -u teacher school \
-#   -e "replace into students values (5, 'Maximiliana Rodriguez')"
-# !mysql -h "$WRITER" -u teacher school -t -e "select * from students"
 
 # %% [markdown]
-# No error! The setting `sql_mode` decides that, and on Aurora it isn't strict by default [12.21]. There's no `my.cnf`
-# file to edit: settings live in a **parameter group**, and you can't change the default one [12.22].
-
-# %% [markdown]
-# ### 18.3 Make it strict
-#
-# Get `sql_mode` to be `STRICT_TRANS_TABLES` for every client of the cluster. After that, the cell above should fail.
-#
-# The answer cell starts by creating a group of your own. Pass `**group` to the next two calls, too:
-#
-# 1. `rds.modify_db_cluster_parameter_group` sets the value. `Parameters` is a list of dicts, each with a
-#    `ParameterName`, a `ParameterValue` and an `ApplyMethod`, here `immediate`.
-# 2. `rds.modify_db_cluster` gives the group to the cluster that you name in `DBClusterIdentifier`.
-# 3. Is that enough? Look at what the cell prints. If you need a restart, that's `rds.reboot_db_instance`, with a
-#    `DBInstanceIdentifier`. (`school.settle()` waits until everything is available.)
-
-# %% exercise="18.3"
-group = {"DBClusterParameterGroupName": "school-settings"}
-with suppress(rds.exceptions.DBParameterGroupAlreadyExistsFault):  # on a second run
-    rds.create_db_cluster_parameter_group(
-        **group,
-        DBParameterGroupFamily=FAMILY,
-        Description="for the school",
-    )
-### BEGIN SOLUTION
-strict = {"ParameterName": "sql_mode", "ParameterValue": "STRICT_TRANS_TABLES"}
-rds.modify_db_cluster_parameter_group(
-    **group,
-    Parameters=[{**strict, "ApplyMethod": "immediate"}],
-)
-rds.modify_db_cluster(DBClusterIdentifier="school", **group, ApplyImmediately=True)
-school.settle()
-rds.reboot_db_instance(DBInstanceIdentifier=school.writer())
-### END SOLUTION
-school.settle()
-print(*school.about()["DBClusterMembers"], sep="\n")
-
-# %% check="18.3"
-lab.check("18.3")
-
-# %% [markdown]
-# ## 4 · A reader
+# ## 3 · A reader
 #
 # A MySQL replica starts from a copy of the data. Then it fetches the source's **binlog**, its log of changes, into a
 # **relay log**, and repeats every write on its own disk.
@@ -254,19 +188,21 @@ lab.predict("18.4", choice)
 # %% [markdown]
 # ### 18.4 Add a reader
 #
-# 1. Add `school-b`, in a different AZ from the writer, such as `us-west-2b`. So that you can run the cell again, put the
-#    call under an `if`: is the name in `school.instances()` yet? Then run `school.settle()`, which also waits for DNS.
-# 2. With `mysql`, through `$READER`, select `@@aurora_server_id` and `@@innodb_read_only`. That's how a session finds
-#    out whether it's on a reader [12.23]. Store the output in `said`: `said = !mysql ...`.
+# 1. Add `school-b`, in a different AZ from the writer, such as `us-west-2b`.
+# 2. Write a `query` that selects `@@aurora_server_id` and `@@innodb_read_only`. That's how a session finds out whether
+#    it's on a reader [12.23]. The cell sends it to the **reader endpoint**.
 
 # %% exercise="18.4"
-said = []
+query, said = "select ...", []
+if "school-b" not in school.instances():
+    ...  # add it here, so that you can run the cell again
 ### BEGIN SOLUTION
 if "school-b" not in school.instances():
     school.add("school-b", "us-west-2b")
-school.settle()
-# said = !mysql -h "$READER" -u teacher -e "select @@aurora_server_id, @@innodb_read_only"
+query = "select @@aurora_server_id, @@innodb_read_only"
 ### END SOLUTION
+school.settle()
+# said = !mysql -h {os.environ["READER"]} -u teacher -t -e "{query}"
 print(*said, sep="\n")
 
 # %% check="18.4"
@@ -283,31 +219,14 @@ lab.check("18.4")
 # %% language="bash"
 # mysql -h "$READER" -u teacher -t -e "select server_id, replica_lag_in_milliseconds
 #   from information_schema.replica_host_status"
-# mysql -h "$READER" -u teacher -E -e "show replica status" | grep Relay_Log_File
+# mysql -h "$READER" -u teacher -E -e "show replica status" | sed -n /Relay_Log_File/p
 
 # %% [markdown]
-# ## 5 · Failover, with the driver you have
+# ## 4 · Failover, with the driver you have
 #
 # The school's exam program uses PyMySQL, and keeps one connection open all day. When it loses that connection, it opens
 # a new one. That has worked for years.
-
-
-# %%
-def connect():
-    return pymysql.connect(
-        host=os.environ["WRITER"],
-        port=cluster["Port"],
-        user="teacher",
-        password="chalk-dust-18",
-        database="school",
-        autocommit=True,
-        ssl_ca=os.environ["PGSSLROOTCERT"],  # the lab's CA bundle, for both engines
-        ssl_verify_cert=True,
-        ssl_verify_identity=True,
-    )
-
-
-# %% [markdown]
+#
 # In `school.exam`, ten students hand in their answers. After an error, a student tries again, up to five times. Halfway
 # through, the cluster fails over. The old writer comes back as a reader [3.13], and for a moment, DNS still points to it
 # [3.16].
@@ -329,10 +248,11 @@ lab.predict("18.5", choice)
 # ### 18.5 Get all ten answers
 #
 # Run the cell as it is, and read the errors (one that repeats is only printed once). Then fix `hand_in`, so that all ten
-# answers arrive. Keep using one connection for as long as it works.
+# answers arrive. Keep using one connection for as long as it works. `school.connect()` calls `pymysql.connect` with
+# the writer endpoint.
 
 # %% exercise="18.5"
-session = connect()
+session = school.connect()
 
 
 def hand_in(number):
@@ -361,11 +281,10 @@ school.exam(hand_in)
 lab.check("18.5")
 
 # %% [markdown]
-# The connection was healthy. It just led to the wrong instance, so a pool's `ping` wouldn't have noticed, either. Find
-# out what your own driver or framework does with error 1290. AWS's drivers avoid the problem: they ask the cluster who
-# the writer is, instead of DNS [7.13].
+# The connection was healthy. It just led to the wrong instance, so a pool's `ping` wouldn't have noticed, either. AWS's
+# drivers avoid the problem: they ask the cluster who the writer is, instead of DNS [7.13].
 #
-# ## 6 · Rewind a mistake
+# ## 5 · Rewind a mistake
 #
 # The teachers are entering grades. Somebody wants to delete one, and forgets the `where`.
 
@@ -414,7 +333,7 @@ lab.check("18.6")
 # what came later, restore next to the original instead, as in lesson 12.
 
 # %% [markdown]
-# ## 7 · The binlog
+# ## 6 · The binlog
 #
 # Readers and backups don't need the binlog [12.3]. You only need it if something **outside** the cluster follows your
 # changes, such as a search index or a data warehouse. So what does it cost?
@@ -433,54 +352,99 @@ choice = "c"
 ### END SOLUTION
 lab.predict("18.7", choice)
 
-
 # %%
-def sql(statement):
-    with connect() as session, session.cursor() as cursor:
-        cursor.execute(statement)
-        return cursor.fetchall()
-
-
-def logged(statement):
-    """Run a statement, and list the events that it adds to the binlog."""
-    file, size, _ = sql("show binary logs")[-1]
-    sql(statement)
-    events = sql(f"show binlog events in '{file}' from {size}")
-    for _, begin, kind, _, end, _ in events:
-        print(f"{kind:12}{end - begin:7,} bytes")
-    print(len(events), "events were logged.")
-
-
-sql("create table if not exists essays (id int primary key, points int, essay text)")
-sql("replace into essays values (1, 70, repeat('blah ', 2000))")
-logged("update essays set points = points + 1")
+school.sql("create table if not exists essays (id int primary key, points int, essay text)")
+school.sql("replace into essays values (1, 70, repeat('blah ', 2000))")
+school.logged("update essays set points = points + 1")  # runs it, then reads the binlog
 
 # %% [markdown]
 # The row is in there twice, with all its columns: as it was, and as it is now [12.18]. The other four events are
 # overhead, however small the change. Your turn: what does a tiny row cost? And an `update` that changes nothing?
 
 # %%
-logged("update grades set points = points + 1 where id = 1")
+school.logged("update grades set points = points + 1 where id = 1")
 
 # %% [markdown]
 # On AWS, those bytes are extra writes on your bill [12.18], and commits get slower [12.3]. AWS puts the overhead at up
-# to 50%, or about 13% with its *enhanced binlog* [12.25]. The lab can't show you that slowdown: its binlog is always on,
-# so there's nothing to compare with.
+# to 50%, or about 13% with its *enhanced binlog* [12.25]. The lab can't show you that slowdown: its binlog is always on.
 
 # %% [markdown]
+# ## If you have time: no my.cnf
+#
+# (If you don't, skip to "Clean up".)
+#
+# **Predict.** A new student's name has 21 characters, and the column is a `varchar(12)`. The old server would refuse it.
+# What does this one do?
+#
+# - **a** it refuses the name, too
+# - **b** it stores the first 12
+# - **c** it stores all 21
+
+# %% predict="18.3"
+choice = "?"
+### BEGIN SOLUTION
+choice = "b"
+### END SOLUTION
+lab.predict("18.3", choice)
+
+# %%
+# !mysql -h "$WRITER" -u teacher school \
+#   -e "replace into students values (5, 'Maximiliana Rodriguez')"
+# !mysql -h "$WRITER" -u teacher school -t -e "select * from students"
+
+# %% [markdown]
+# No error! The setting `sql_mode` decides that, and on Aurora it isn't strict by default [12.21]. There's no `my.cnf`
+# file to edit: settings live in a **parameter group**, and you can't change the default one [12.22].
+
+# %% [markdown]
+# ### 18.3 Make it strict
+#
+# Get `sql_mode` to be `STRICT_TRANS_TABLES` for every client of the writer. After that, the cell above should fail.
+#
+# The answer cell starts by creating a group of your own. Pass `**group` to the next two calls, too:
+#
+# 1. `rds.modify_db_cluster_parameter_group` sets the value. `Parameters` is a list of dicts, each with a
+#    `ParameterName`, a `ParameterValue` and an `ApplyMethod`, here `immediate`.
+# 2. `rds.modify_db_cluster` gives the group to the cluster that you name in `DBClusterIdentifier`.
+# 3. Is that enough? Look at what the cell prints. If you need a restart, that's `rds.reboot_db_instance`, with a
+#    `DBInstanceIdentifier`. A failover changes the writer: `school.writer()` is its name. (`school.settle()`
+#    waits until everything is available.)
+
+# %% exercise="18.3"
+group = {"DBClusterParameterGroupName": "school-settings"}
+school.create_group("school-settings")
+### BEGIN SOLUTION
+strict = {"ParameterName": "sql_mode", "ParameterValue": "STRICT_TRANS_TABLES"}
+rds.modify_db_cluster_parameter_group(
+    **group,
+    Parameters=[{**strict, "ApplyMethod": "immediate"}],
+)
+rds.modify_db_cluster(DBClusterIdentifier="school", **group, ApplyImmediately=True)
+school.settle()
+rds.reboot_db_instance(DBInstanceIdentifier=school.writer())
+### END SOLUTION
+school.settle()
+print(*school.about()["DBClusterMembers"], sep="\n")
+
+# %% check="18.3"
+lab.check("18.3")
+
+# %% [markdown]
+# ## If you have time: a binlog for a warehouse
+#
 # ### 18.7 Turn it on
 #
 # The school board's data warehouse is going to follow the grades. Do what it takes on AWS [12.24]:
 #
 # 1. The warehouse may be down for a long weekend, so keep the log for three days:
-#    `sql("call mysql.rds_set_configuration('binlog retention hours', ...)")`.
-# 2. Set `binlog_format` to `ROW` in your group. This parameter can't be applied right away: its `ApplyMethod` is
+#    `school.sql("call mysql.rds_set_configuration('binlog retention hours', ...)")`.
+# 2. Set `binlog_format` to `ROW` in your group from 18.3. This parameter can't be applied right away: its `ApplyMethod` is
 #    `pending-reboot`.
-# 3. Reboot the writer, as in 18.3. After a failover, that's a different instance: `school.writer()` is its name.
+# 3. Reboot the writer, as in 18.3.
 
 # %% exercise="18.7"
 ### BEGIN SOLUTION
-sql("call mysql.rds_set_configuration('binlog retention hours', 72)")
+school.sql("call mysql.rds_set_configuration('binlog retention hours', 72)")
 row = {"ParameterName": "binlog_format", "ParameterValue": "ROW"}
 rds.modify_db_cluster_parameter_group(
     DBClusterParameterGroupName="school-settings",
@@ -500,17 +464,14 @@ lab.check("18.7")
 #
 # ## Clean up
 #
-# School's out. This also works after a kernel restart. (If you want to go on with the lesson instead, `lab.resume()`
-# brings back what you had defined.)
+# School's out. This also works after a kernel restart. (To go on with the lesson after one, run `lab.resume()`.)
 
 # %%
 from aurora_lab import lab
 
 school = lab.cluster("school")
 school.delete()
-for found in school.rds.describe_db_cluster_parameter_groups()["DBClusterParameterGroups"]:
-    if (name := found["DBClusterParameterGroupName"]) == "school-settings":
-        school.rds.delete_db_cluster_parameter_group(DBClusterParameterGroupName=name)
+school.delete_group("school-settings")
 lab.progress()
 
 # %% [markdown]

@@ -5,7 +5,8 @@ from ..looks import cluster_of
 from .looks import CLUSTER, the_school
 
 DAY = 24 * 3600
-AGAIN = "Run `school.delete()`, and create it again."
+AGAIN = "Run `school.delete()` in a new cell. Then correct your answer cell, and run it again."
+"""A repair in another cell would turn the card green, but a grader may only get the answer cell."""
 
 
 def _cluster(more: str) -> str:
@@ -43,14 +44,12 @@ school.settle()
         ),
         "short-window": Wrong(
             _cluster('DatabaseName="school", BacktrackWindow=24'),
-            "The window is in seconds. Once Backtrack is on, you can change its length, in a new cell: "
-            '`rds.modify_db_cluster(DBClusterIdentifier="school", BacktrackWindow=..., ApplyImmediately=True)`.',
+            f"The window is in seconds. {AGAIN}",
             "school.delete()",
         ),
         "no-instance": Wrong(
             _cluster('DatabaseName="school", BacktrackWindow=86400'),
-            "A new cluster is only a volume [1.26]. Don't create it again, but add the writer, in a new cell: "
-            '`school.add("school-a", "us-west-2a")`.',
+            f"A new cluster is only a volume [1.26]. It gets its writer from `school.add`. {AGAIN}",
             "school.delete()",
         ),
     },
@@ -79,8 +78,7 @@ def check_cluster(region: RegionView, _evidence: Evidence) -> Passed:
             "other-password",
             "`teacher` can't sign in with the password `chalk-dust-18`.",
             "That password: the lesson's cells use it.",
-            'Set it, in a new cell: `rds.modify_db_cluster(DBClusterIdentifier="school", '
-            'MasterUserPassword="chalk-dust-18", ApplyImmediately=True)`.',
+            AGAIN,
         )
     return Passed(
         f"`{CLUSTER}` runs Aurora MySQL on {writer}, and can be rewound by up to {window / 3600:g} hours."

@@ -6,6 +6,10 @@ from .looks import ids, tables, the_school
 ROWS = {"students": 4, "grades": 8}
 VIEW = """select definer, exists (select 1 from mysql.user where concat(user, '@', host) = definer)
   from information_schema.views where table_schema = 'school' and table_name = 'averages'"""
+OLD_VIEW = """select max(if(table_name = 'averages', create_time, null))
+    < min(if(table_name = 'averages', null, create_time)) from information_schema.tables
+  where table_schema = 'school' and table_name in ('averages', 'students', 'grades')"""
+"""Whether the view is older than both tables: the dump creates it last."""
 
 _MYSQL = 'mysql -h "$WRITER" -u teacher school'
 _EMPTY = f'!{_MYSQL} -e "drop table if exists students, grades; drop view if exists averages"\n'
@@ -39,6 +43,14 @@ def _without(*words: str) -> str:
             _without("SQL_LOG_BIN", "GTID_PURGED", "50001", "50013"),
             "The lines in `/*!…*/` only look like comments: MySQL runs them, and they create the view. Did your "
             "filter take them out, or did `mysql` stop there with an error?",
+            _EMPTY,
+        ),
+        "old-view": Wrong(
+            _without("SQL_LOG_BIN", "GTID_PURGED", "DEFINER=")
+            + f'!{_MYSQL} -e "do sleep(1)"\n'  # MySQL notes whole seconds
+            + _without("SQL_LOG_BIN", "GTID_PURGED", "50001", "50013"),
+            "So it's left over from an earlier try. Run `drop view averages`, and then your answer again: does it "
+            "create the view? The lines in `/*!…*/` only look like comments.",
             _EMPTY,
         ),
         "no-definer": Wrong(
@@ -83,6 +95,9 @@ def check_dump(region: RegionView, _evidence: Evidence) -> Passed:
     view = region.mysql(writer, VIEW)
     if not view:
         raise Mistake("no-view", "Both tables are there, but there's no view `averages`.", expected)
+    if region.mysql(writer, OLD_VIEW) == [(1,)]:
+        seen = "The view `averages` was created before the tables were last loaded."
+        raise Mistake("old-view", seen, "One load that brings in the tables and the view.")
     ((definer, exists),) = view
     try:
         averages = region.mysql(writer, "select * from school.averages")

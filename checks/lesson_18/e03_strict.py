@@ -5,12 +5,7 @@ from .looks import CLUSTER, GROUP, setting, the_school, waits_for_a_reboot
 
 STRICT = ("STRICT_TRANS_TABLES", "STRICT_ALL_TABLES", "TRADITIONAL")
 
-_CREATE = f"""
-with suppress(rds.exceptions.DBParameterGroupAlreadyExistsFault):
-    rds.create_db_cluster_parameter_group(
-        DBClusterParameterGroupName="{GROUP}", DBParameterGroupFamily=FAMILY, Description="strict"
-    )
-"""
+_CREATE = f'school.create_group("{GROUP}")\n'
 _STRICT = setting("sql_mode", "STRICT_TRANS_TABLES", "immediate")
 _DELETE = f'rds.delete_db_cluster_parameter_group(DBClusterParameterGroupName="{GROUP}")\n'
 
@@ -22,7 +17,7 @@ def _attach(group: str) -> str:
     )
 
 
-_BACK = _attach('f"default.{FAMILY}"') + _DELETE
+_BACK = _attach('"default.aurora-mysql" + cluster["EngineVersion"][:3]') + _DELETE
 
 
 @exercise(
@@ -57,7 +52,8 @@ _BACK = _attach('f"default.{FAMILY}"') + _DELETE
         "not-rebooted": Wrong(
             _CREATE + _STRICT + _attach(repr(GROUP)),
             "`immediate` is about changes to a group that an instance already has. An instance only picks up a "
-            "different group when it's rebooted [12.22]: `rds.reboot_db_instance`.",
+            "different group when it's rebooted [12.22]. Call `rds.reboot_db_instance` for the one that writes now: "
+            "`school.writer()`.",
             _BACK,
         ),
     },

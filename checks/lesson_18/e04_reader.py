@@ -15,8 +15,8 @@ def _add(zone: str = "us-west-2b") -> str:
     return f'school.add("school-b", "{zone}")\nschool.settle()\n'
 
 
-def _ask(host: str = "READER", what: str = "@@aurora_server_id, @@innodb_read_only") -> str:
-    return f'said = !mysql -h "${host}" -u teacher -e "select {what}"\n'
+def _ask(host: str = "READER", what: str = "@@aurora_server_id, @@innodb_read_only", how: str = "-t") -> str:
+    return f'query = "select {what}"\nsaid = !mysql -h "${host}" -u teacher {how} -e "select {what}"\n'
 
 
 @exercise(
@@ -25,14 +25,12 @@ def _ask(host: str = "READER", what: str = "@@aurora_server_id, @@innodb_read_on
     needs=("18.1",),
     hints=[
         "You add a reader just as you added the writer: every instance after the first is a reader.",
-        '`school.add("school-b", "us-west-2b")`. For the query, copy the `mysql` line from part 1, and change its '
-        "host and what it selects. Keep `school.add` in the cell, under its `if`: a grader starts "
-        "without a reader.",
+        '`school.add("school-b", "us-west-2b")`. Keep it in the cell, under its `if`: a grader starts without a '
+        "reader. You select a variable like a column, and need no `from`.",
         "Nearly all of it:\n"
+        'query = "select @@aurora_server_id, ..."\n'
         'if "school-b" not in school.instances():\n'
-        '    school.add("school-b", "us-west-2b")\n'
-        "school.settle()\n"
-        'said = !mysql -h "$READER" -u teacher -e "select ..."',
+        '    school.add("school-b", "us-west-2b")',
     ],
     wrong={
         "no-reader": Wrong(
@@ -40,7 +38,7 @@ def _ask(host: str = "READER", what: str = "@@aurora_server_id, @@innodb_read_on
             "Without a reader, even the reader endpoint leads to the writer. Add `school-b` with `school.add`.",
         ),
         "not-asked": Wrong(
-            _add() + 'said = ["school-b 1"]',
+            _add() + 'said = ["@@aurora_server_id @@innodb_read_only", "school-b 1"]',
             "A program only knows the reader endpoint, not the instances behind it. Let `mysql` ask, through "
             "`$READER`.",
             _REMOVE,
@@ -52,7 +50,7 @@ def _ask(host: str = "READER", what: str = "@@aurora_server_id, @@innodb_read_on
             _REMOVE,
         ),
         "other-variable": Wrong(
-            _add() + _ask(what="@@aurora_server_id, @@read_only"),
+            _add() + _ask(what="@@aurora_server_id, @@read_only", how="-N"),
             "On Aurora, `@@aurora_server_id` is the instance's name, and `@@innodb_read_only` says whether it's a "
             "reader [12.23]. Select just these two.",
             _REMOVE,
@@ -64,7 +62,7 @@ def _ask(host: str = "READER", what: str = "@@aurora_server_id, @@innodb_read_on
             _REMOVE,
         ),
     },
-    variables=["said"],
+    variables=["said", "query"],
     prediction=Prediction(
         "abc",
         "c",
@@ -94,8 +92,12 @@ def check_reader(region: RegionView, evidence: Evidence) -> Passed:
     if writer in words and not named:
         raise Mistake("the-writer", f"The answer came from {writer}, the writer.", expected)
     missing = READ_ONLY if named else NAME
-    if missing not in text.lower() and (others := variables_in(text) - {NAME, READ_ONLY}):
-        seen = f"`said` has {names(f'`@@{name}`' for name in others)}, but no column `@@{missing}`."
+    # Under `-N` or an alias, the output doesn't say which variable a value is from.
+    asked = variables_in(text)
+    if asked <= {NAME}:
+        asked |= variables_in(str(evidence.get("query") or ""))
+    if missing not in asked and (others := asked - {NAME, READ_ONLY}):
+        seen = f"You asked for {names(f'`@@{name}`' for name in others)}, but not for `@@{missing}`."
         raise Mistake("other-variable", seen, expected)
     if not named or not {"1", "ON"}.intersection(words):
         raise Mistake(
@@ -104,6 +106,13 @@ def check_reader(region: RegionView, evidence: Evidence) -> Passed:
             expected,
             "Select both values, and store all that `mysql` prints in `said`.",
         )
+    if READ_ONLY not in asked:
+        raise Mistake(
+            "unnamed",
+            f"Neither `query` nor a column name in `said` mentions `@@{READ_ONLY}`.",
+            expected,
+            "Many variables are 1, so the value alone doesn't show which one you asked for. Put your SQL in `query`.",
+        )
     reader = min(named)
     if not led_to(region, cluster["ReaderEndpoint"])[reader]:
         seen = f"`said` names {reader}, but no connection has reached it through the reader endpoint."
@@ -111,9 +120,9 @@ def check_reader(region: RegionView, evidence: Evidence) -> Passed:
     return Passed(f"{reader} is a reader in {zones[reader]}, and it answered through the reader endpoint.")
 
 
-def variables_in(output: str) -> set[str]:
-    """The server variables that `mysql` names in the output of `select` or `show variables`."""
-    output = output.lower()
-    selected = re.findall(r"@@(?:\w+\.)?(\w+)", output)
-    shown = re.findall(r"\b\w*read_only\b", output) if "variable_name" in output else []
+def variables_in(text: str) -> set[str]:
+    """The server variables that a `select` or `show variables` names, or its output."""
+    text = text.lower()
+    selected = re.findall(r"@@(?:\w+\.)?(\w+)", text)
+    shown = re.findall(r"\b\w*read_only\b", text) if re.search("variable_name|variables", text) else []
     return {*selected, *shown}

@@ -13,7 +13,7 @@ NEWEST = """select o.number, o.error, a.taken_by, a.session
 
 def _hand_in(after_an_error: str, first: str = "pass") -> str:
     return f"""
-session = connect()
+session = school.connect()
 def hand_in(number):
     {first}
     try:
@@ -48,7 +48,7 @@ school.exam(hand_in)
             "should `raise` it or repeat the insert? Or does it leave the insert uncommitted?",
         ),
         "new-each-time": Wrong(
-            _hand_in("raise", first="session = connect()"),
+            _hand_in("raise", first="session = school.connect()"),
             "That gets through the failover, but every answer pays for a TLS handshake and a login. Keep the "
             "connection, and only replace it after an error.",
         ),

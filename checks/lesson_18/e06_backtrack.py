@@ -37,7 +37,7 @@ def _to(moment: str) -> str:
             "follows it, and backtrack again.",
         ),
         "too-early": Wrong(
-            "with connect() as mine, mine.cursor() as cursor:\n"
+            "with school.connect() as mine, mine.cursor() as cursor:\n"
             '    cursor.execute("select min(at) from diary")\n'
             "    graded = cursor.fetchone()[0].replace(tzinfo=mistake.tzinfo)\n"
             + _to("graded - timedelta(seconds=0.1)"),

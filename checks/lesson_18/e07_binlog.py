@@ -10,7 +10,7 @@ _ROW = setting("binlog_format", "ROW", "pending-reboot")
 
 
 def _keep(hours: int) -> str:
-    return f"""sql("call mysql.rds_set_configuration('binlog retention hours', {hours})")\n"""
+    return f"""school.sql("call mysql.rds_set_configuration('binlog retention hours', {hours})")\n"""
 
 
 @exercise(
@@ -19,10 +19,10 @@ def _keep(hours: int) -> str:
     needs=("18.1", "18.2", "18.3"),
     hints=[
         "The first step is one line of SQL. The rest is 18.3 again, except that the cluster already has your group.",
-        "The writer may be a different instance from 18.3: `school.writer()` is its name. Call the procedure before "
+        "Each failover changes the writer: `school.writer()` is its current name. Call the procedure before "
         "the reboot, or run `school.settle()` in between.",
         "Nearly all of it:\n"
-        "sql(\"call mysql.rds_set_configuration('binlog retention hours', ...)\")\n"
+        "school.sql(\"call mysql.rds_set_configuration('binlog retention hours', ...)\")\n"
         'rds.modify_db_cluster_parameter_group(DBClusterParameterGroupName="school-settings", Parameters=[\n'
         '    {"ParameterName": ..., "ParameterValue": ..., "ApplyMethod": "pending-reboot"}])\n'
         "rds.reboot_db_instance(DBInstanceIdentifier=...)",

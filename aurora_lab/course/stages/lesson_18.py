@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from threading import Timer
@@ -65,6 +66,39 @@ class SchoolCluster(WatchedCluster):
     def create_dump(self, file: str) -> None:
         """Write the dump of the school's old server."""
         Path(file).write_text(DUMP, encoding="utf-8")
+
+    def create_group(self, name: str) -> None:
+        """Make a DB cluster parameter group for this cluster's version, unless it's there already."""
+        with suppress(self.rds.exceptions.DBParameterGroupAlreadyExistsFault):
+            self.rds.create_db_cluster_parameter_group(
+                DBClusterParameterGroupName=name,
+                DBParameterGroupFamily="aurora-mysql" + self.about()["EngineVersion"][:3],
+                Description="for the school",
+            )
+
+    def delete_group(self, name: str) -> None:
+        """Delete a DB cluster parameter group, if it's there."""
+        with suppress(self.rds.exceptions.DBParameterGroupNotFoundFault):
+            self.rds.delete_db_cluster_parameter_group(DBClusterParameterGroupName=name)
+
+    def connect(self) -> Any:
+        """A PyMySQL connection of the master user to the writer endpoint, with autocommit."""
+        return self._session(self.about()["Endpoint"])
+
+    def sql(self, statement: str) -> list[tuple[Any, ...]]:
+        """The rows of a statement, run on the writer."""
+        return self._on_the_writer(statement)
+
+    def logged(self, statement: str) -> None:
+        """Run a statement, and list the events that it adds to the binlog."""
+        file, size, _ = self.sql("show binary logs")[-1]
+        self.sql(statement)
+        reading = f"show binlog events in '{file}' from {size}"
+        events = self.sql(reading)
+        to_stdout(f"mysql> {reading}")
+        for _, begin, kind, _, end, _ in events:
+            to_stdout(f"{kind:12}{end - begin:7,} bytes")
+        to_stdout(f"{len(events)} events were logged.")
 
     def exam(self, hand_in: Callable[[int], object]) -> None:
         """Ten students call `hand_in(number)`; after an error, each tries again. Halfway, the cluster fails over."""
@@ -134,18 +168,20 @@ class SchoolCluster(WatchedCluster):
                 cursor.execute(statement)
             return list(cursor.fetchall())
 
-    def _session(self) -> Any:
-        """A connection of the master user, with `$MYSQL_PWD`, by the writer's own name."""
+    def _session(self, host: str = "") -> Any:
+        """A connection of the master user, with `$MYSQL_PWD`; without a host, by the writer's own name."""
         import pymysql  # noqa: PLC0415 - only who works with MySQL waits for it
 
         cluster = self.about()
         return pymysql.connect(
-            host=self.instances()[self.writer()]["Endpoint"]["Address"],
+            host=host or self.instances()[self.writer()]["Endpoint"]["Address"],
             port=cluster["Port"],
             user=cluster["MasterUsername"],
             password=os.environ["MYSQL_PWD"],
             database=cluster["DatabaseName"],
             ssl_ca=os.environ["PGSSLROOTCERT"],
+            ssl_verify_cert=True,
+            ssl_verify_identity=True,
             autocommit=True,
         )
 

@@ -6,6 +6,7 @@ import re
 from types import SimpleNamespace
 from typing import Any
 
+import nbformat
 import pytest
 from IPython.core.inputtransformer2 import TransformerManager
 
@@ -43,7 +44,7 @@ school.settle()
 """,
     "18.3": """
 group = {"DBClusterParameterGroupName": "school-settings"}
-rds.create_db_cluster_parameter_group(**group, DBParameterGroupFamily=FAMILY, Description="mine")
+rds.create_db_cluster_parameter_group(**group, DBParameterGroupFamily="aurora-mysql8.4", Description="mine")
 rds.modify_db_cluster(DBClusterIdentifier="school", **group)
 mode = {"ParameterName": "sql_mode", "ParameterValue": "NO_ZERO_DATE,STRICT_ALL_TABLES"}
 rds.modify_db_cluster_parameter_group(**group, Parameters=[{**mode, "ApplyMethod": "pending-reboot"}])
@@ -59,14 +60,14 @@ said = !mysql -h "$READER" -u teacher -t -e "select @@aurora_server_id; show var
 """,
     "18.5": """
 import time
-kept = [connect()]
+kept = [school.connect()]
 def hand_in(number):
     while True:
         try:
             return kept[-1].cursor().execute(f"insert into answers (number) values ({number})")
         except pymysql.Error:
             time.sleep(0.2)
-            kept.append(connect())
+            kept.append(school.connect())
 school.exam(hand_in)
 """,
     "18.6": """
@@ -104,7 +105,20 @@ def test_the_lesson_shows_what_it_says() -> None:
             exercise = notebooks.mark(cell)["exercise"]
             solutions[exercise], cell.source = cell.source, OTHER_WORDS[exercise]
     # An answer that fails on its second run loses its first line, and then its point.
-    again = [solutions["18.3"], solutions["18.4"], solutions["18.4"], 'logged("update grades set id = id")']
+    again = [
+        solutions["18.3"],
+        solutions["18.4"],
+        solutions["18.4"],
+        'school.logged("update grades set id = id")',
+    ]
+    # After a good load, a filter that gets nowhere is tried in the cell as learners get it.
+    untouched = next(
+        cell.source
+        for cell in nbformat.read(PLACES.lesson("18"), 4).cells
+        if notebooks.mark(cell).get("id") == "answer-18-2"
+    )
+    bad = 'grep -v GTID school.sql | mysql -h "$WRITER" -u teacher school || true'
+    again += [f"{untouched}\n{bad}", 'lab.check("18.2")', solutions["18.2"], 'lab.check("18.2")']
     clean_up = max(at for at, cell in enumerate(notebook.cells) if cell.cell_type == "code")
     notebook.cells[clean_up:clean_up] = [notebooks.code(each, f"again-{n}") for n, each in enumerate(again)]
     text = printed(notebook)
@@ -119,6 +133,7 @@ def test_the_lesson_shows_what_it_says() -> None:
         r"\| 1,2,3,4,5,6,7,8,9 \|",
         r"Gtid .*\nQuery .*\nTable_map .*\nUpdate_rows +20,0\d\d bytes\nXid ",
         "0 events were logged",
+        "has no table `students`",
     ):
         assert re.search(shown, text), f"{shown}\n{text}"
 
@@ -219,7 +234,24 @@ def verdict(exercise: str, region: Any, **evidence: Any) -> str:
     ],
 )
 def test_what_the_reader_said_is_read_in_any_form(said: Any, named: str) -> None:
-    assert verdict("18.4", school([]), said=said) == named
+    query = "select @@aurora_server_id, @@innodb_read_only"
+    assert verdict("18.4", school([]), said=said, query=query) == named
+
+
+@pytest.mark.parametrize(
+    ("query", "named"),
+    [
+        ("SELECT @@aurora_server_id AS who, @@GLOBAL.INNODB_READ_ONLY AS ro", "passed"),
+        ("select @@aurora_server_id; show variables like 'innodb_read_only'", "passed"),
+        ("select @@aurora_server_id, @@read_only", "other-variable"),
+        ("select @@aurora_server_id, @@read_only as innodb_read_only", "other-variable"),
+        ("select @@aurora_server_id, 1", "unnamed"),
+        ("select ...", "unnamed"),
+        (None, "unnamed"),
+    ],
+)
+def test_output_without_column_names_is_judged_by_its_query(query: str | None, named: str) -> None:
+    assert verdict("18.4", school([]), said=["school-2\t1"], query=query) == named
 
 
 @pytest.mark.parametrize(
