@@ -98,11 +98,12 @@ class MySqlPlane(ClusterPlane):
     def backtrack(self, until: float, master: Master) -> None:
         """The backup keeps what was there, so a later backtrack can go forward again. Does nothing if the volume was
         set back to that moment by an earlier call that was interrupted.
+
+        Raises BackupError, before any server is stopped, if the backup doesn't reach back to `until`.
         """
         with self._lock:
             servers, layout = self.servers, self.layout
             servers.sweep(*layout.rubbish(layout.seed))
-            until = max(until, self.backup.archive.contents().bases[0].at)
             image = layout.volume / f"backtrack-{until:.6f}"
             self.backup.export(image, servers.open_writer(), until)
             for name in layout.names():

@@ -15,6 +15,8 @@ from aurora_lab.region.state.common import bad_combination, bad_value
 from aurora_lab.region.state.region_state import RegionState
 
 LONGEST_SECONDS: Final = 259_200
+_SHOWN_SECONDS: Final = 0.001
+"""The API cuts its times off after the milliseconds."""
 
 
 def check_window(seconds: int | None) -> None:
@@ -39,12 +41,19 @@ def change_window(cluster: Cluster, seconds: int | None) -> None:
 
 
 def shown(region: RegionState, cluster: Cluster) -> Mapping[str, Any]:
-    """What the API shows next to the window while it is open. Its seconds pass on the lab's clock."""
+    """What the API shows next to the window while it is open. Its seconds pass on the lab's clock.
+
+    A backtrack replays the backup, so it reaches no further back than that does, and nowhere before there is one.
+    """
     seconds = cluster.get("BacktrackWindow")
     if not seconds:
         return {}
-    begin = timestamp(datetime.fromtimestamp(datetime.now(UTC).timestamp() - region.clock.real(seconds), UTC))
-    return {
-        "EarliestBacktrackTime": max(begin, cluster["ClusterCreateTime"]),
-        "BacktrackConsumedChangeRecords": cluster.get("BacktrackConsumedChangeRecords", 0),
+    found: dict[str, Any] = {
+        "BacktrackConsumedChangeRecords": cluster.get("BacktrackConsumedChangeRecords", 0)
     }
+    if kept := region.plane_of(cluster).backup.archive.window():
+        begin = max(datetime.now(UTC).timestamp() - region.clock.real(seconds), kept[0] + _SHOWN_SECONDS)
+        found["EarliestBacktrackTime"] = max(
+            timestamp(datetime.fromtimestamp(begin, UTC)), cluster["ClusterCreateTime"]
+        )
+    return found

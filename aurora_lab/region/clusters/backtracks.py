@@ -49,10 +49,15 @@ class BacktrackActions(Actions):
             cluster = get_cluster(region, DBClusterIdentifier)
             name = cluster["DBClusterIdentifier"]
             require_available(cluster)
-            earliest = show_cluster(region, cluster).get("EarliestBacktrackTime")
-            if earliest is None:
+            if not cluster.get("BacktrackWindow"):
                 raise rules.bad_combination(
                     f"Backtrack is not enabled for the DB cluster {name}: give BacktrackWindow when you create one."
+                )
+            earliest = show_cluster(region, cluster).get("EarliestBacktrackTime")
+            if earliest is None:
+                raise aws_error(
+                    "InvalidDBClusterStateFault",
+                    f"The DB cluster {name} can't be backtracked yet: wait until it has an EarliestBacktrackTime.",
                 )
             if not Force and _has_binlog(self, cluster):
                 raise rules.bad_combination(

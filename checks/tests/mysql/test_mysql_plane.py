@@ -16,7 +16,7 @@ from typing import Any
 import pymysql
 import pytest
 
-from aurora_lab.cluster.archive import MOST_BASES
+from aurora_lab.cluster.archive import MOST_BASES, BackupError
 from aurora_lab.cluster.mysql import backup, template
 from aurora_lab.cluster.mysql.plane import move_to_innodb, transactions
 from aurora_lab.cluster.types import InstanceSpec, NotReachableError, ParameterError, Source
@@ -143,7 +143,11 @@ def test_a_volume_is_set_back_in_place_and_forward_again(cluster: MySqlCluster) 
         assert cluster.value(cluster.one, COUNT) == cluster.value(cluster.two, COUNT) == count
         cluster.ask(cluster.one, INSERT)
     assert cluster.value(cluster.one, COUNT) == 2
-    cluster.plane.backtrack(0.0, MASTER)  # before it was used
+    first = cluster.plane.backup.archive.contents().bases[0].at
+    with pytest.raises(BackupError, match="does not reach back"):
+        cluster.plane.backtrack(first - 1.0, MASTER)
+    assert cluster.value(cluster.one, COUNT) == 2
+    cluster.plane.backtrack(first, MASTER)  # before it was used
     cluster.plane.start_writer(cluster.one)
     assert cluster.ask(cluster.one, "SHOW DATABASES LIKE 'shop'", database=None) == []
 
