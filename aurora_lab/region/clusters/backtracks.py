@@ -12,14 +12,14 @@ from aurora_lab.region.api.dispatch import RequestRules
 from aurora_lab.region.api.errors import aws_error
 from aurora_lab.region.clusters.documents import get_cluster, require_available, show_cluster
 from aurora_lab.region.clusters.worker import ClusterWorker, start_instance
-from aurora_lab.region.parameters.effects import group_values
+from aurora_lab.region.parameters.effects import group_values, user_values
 from aurora_lab.region.resources.documents import CLUSTER, CLUSTER_PARAMETERS, INSTANCE, Cluster
 from aurora_lab.region.state import common as rules
 from aurora_lab.region.state.clock import timestamp
 from aurora_lab.region.state.common import Filters, filtered, public
 from aurora_lab.region.state.part import Actions
 from aurora_lab.region.store import Document, Kind
-from aurora_lab.region.workers.worker import end_step
+from aurora_lab.region.workers.worker import as_booted, end_step
 from aurora_lab.runtime.base import ServerStartError
 
 BACKTRACK: Final = Kind[Document]("DBClusterBacktrack")
@@ -153,5 +153,10 @@ def backtrack(worker: ClusterWorker, cluster: Cluster) -> bool:
 
 
 def _has_binlog(actions: Actions, cluster: Cluster) -> bool:
-    values = group_values(actions.region.store, CLUSTER_PARAMETERS, cluster["DBClusterParameterGroup"], None)
+    """Whether the writer runs with it: a new value, or another group, counts from its next reboot on."""
+    store = actions.region.store
+    if (writer := store.get(INSTANCE, cluster["_lab"]["writer"] or "")) is None:
+        values = group_values(store, CLUSTER_PARAMETERS, cluster["DBClusterParameterGroup"], None)
+    else:
+        values = user_values(store, *as_booted(cluster, writer, lambda _: True))
     return values.get("binlog_format", "OFF") != "OFF"

@@ -5,12 +5,16 @@ from __future__ import annotations
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+import pytest
 from mysql_paper import with_writer
 
+from aurora_lab.region.api.errors import AwsError
 from paper import PaperRegion
 from waiting import eventually
 
 SHOP = {"DBClusterIdentifier": "shop"}
+GROUP = {"DBClusterParameterGroupName": "mine"}
+FAMILY = {"DBParameterGroupFamily": "aurora-mysql8.4", "Description": "of a test"}
 
 
 def shop(region: PaperRegion, **asked: Any) -> list[float]:
@@ -43,3 +47,50 @@ def test_there_is_no_backtrack_before_there_is_a_backup(region: PaperRegion) -> 
     code, message = region.rds.refused("BacktrackDBCluster", **SHOP, BacktrackTo=datetime.now(UTC))
     assert code == "InvalidDBClusterStateFault"
     assert "can't be backtracked yet" in message
+
+
+def set_binlog(region: PaperRegion, value: str) -> None:
+    change = {"ParameterName": "binlog_format", "ParameterValue": value, "ApplyMethod": "pending-reboot"}
+    region.rds("ModifyDBClusterParameterGroup", **GROUP, Parameters=[change])
+
+
+def reboot(region: PaperRegion) -> None:
+    region.rds("RebootDBInstance", DBInstanceIdentifier="shop-1")
+    region.settled("shop")
+
+
+def backtrack(region: PaperRegion, **asked: Any) -> None:
+    region.rds("BacktrackDBCluster", **SHOP, BacktrackTo=datetime.now(UTC), **asked)
+    region.settled("shop")
+
+
+@pytest.mark.parametrize("attached", ["at first", "later"])
+@pytest.mark.parametrize("rebooted", [False, True])
+def test_the_binary_log_counts_from_the_reboot_on(region: PaperRegion, attached: str, rebooted: bool) -> None:
+    region.rds("CreateDBClusterParameterGroup", **GROUP, **FAMILY)
+    if attached == "at first":
+        moments = shop(region, **GROUP)
+        set_binlog(region, "ROW")
+    else:
+        set_binlog(region, "ROW")
+        moments = shop(region)
+        region.rds("ModifyDBCluster", **SHOP, **GROUP, ApplyImmediately=True)
+        region.settled("shop")
+    if rebooted:
+        reboot(region)
+        with pytest.raises(AwsError, match="Binary logging is enabled"):
+            backtrack(region)
+    backtrack(region, Force=rebooted)
+    assert len(moments) == 1
+
+
+def test_the_binary_log_counts_until_the_reboot_that_turns_it_off(region: PaperRegion) -> None:
+    region.rds("CreateDBClusterParameterGroup", **GROUP, **FAMILY)
+    set_binlog(region, "ROW")
+    moments = shop(region, **GROUP)
+    set_binlog(region, "OFF")
+    with pytest.raises(AwsError, match="Binary logging is enabled"):
+        backtrack(region)
+    reboot(region)
+    backtrack(region)
+    assert len(moments) == 1
