@@ -47,7 +47,7 @@ from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import Protocol
+from typing import Any, Protocol
 
 # Waits for many sockets: with epoll if there is one, otherwise with `selectors`.
 #
@@ -208,6 +208,10 @@ class Pump:
     def open(self) -> Counter[str]:
         """The number of open connections under each label."""
         return +self._open
+
+    def idle(self) -> bool:
+        """Whether it has no socket."""
+        return not self._flows and not self._abandoned
 
     def abandon(self, label: str) -> None:
         """Let the servers under a label vanish: their clients wait for an answer, and hear nothing, not even an end."""
@@ -411,14 +415,17 @@ class PumpThread:
 #     region → pump    a label, with two sockets      take over this connection
 #     region → pump    a question, without sockets    how many connections are open under each label?
 #     region → pump    ! or ~ and a label             abandon its clients, or release them
+#     region → pump    a dot                          are all sockets closed?
 #     pump → region    JSON                           the answer
 #
-# When the region ends in any way, its end of the line is closed, and the pump ends, too.
+# When the region ends in any way, its end of the line is closed, and the pump ends, too. The process takes 7 MiB, so
+# it starts with the first connection, and the region ends it when there has been none for a while.
 
 LONGEST = 64 * 1024
 """The most bytes of a message."""
 END_SECONDS = 5.0
-_QUESTION = b"?"
+IDLE_SECONDS = 10.0
+_QUESTION, _IDLE = b"?", b"."
 _ABANDON, _RELEASE = b"!", b"~"
 
 
@@ -427,29 +434,30 @@ class PumpProcess:
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._start()
+        self._process: subprocess.Popen[bytes] | None = None
+        self._line: socket.socket | None = None
+        self._ended = threading.Event()
+        self._used = False
 
     @property
-    def pid(self) -> int:
-        return self._process.pid
+    def pid(self) -> int | None:
+        """None while there is no process."""
+        return process.pid if (process := self._process) else None
 
     def add(self, client: socket.socket, server: socket.socket, label: str) -> None:
+        message = [label.encode()], [client.fileno(), server.fileno()]
         with self._lock, client, server:
+            self._used = True
+            line = self._line or self._start()
             try:
-                self._hand_over(client, server, label)
+                socket.send_fds(line, *message)
             except OSError:
                 self._end()
-                self._start()
-                self._hand_over(client, server, label)
+                socket.send_fds(self._start(), *message)
 
     def open(self) -> Counter[str]:
         with self._lock:
-            try:
-                self._line.send(_QUESTION)
-                answer = self._line.recv(LONGEST)
-            except OSError:
-                answer = b""
-        return Counter(json.loads(answer or b"{}"))
+            return Counter(self._ask(_QUESTION) or {})
 
     def abandon(self, label: str) -> None:
         self._tell(_ABANDON, label)
@@ -457,21 +465,28 @@ class PumpProcess:
     def release(self, label: str) -> None:
         self._tell(_RELEASE, label)
 
-    def _tell(self, what: bytes, label: str) -> None:
-        with self._lock, suppress(OSError):  # without the process, there are no connections
-            self._line.send(what + label.encode())
-
     def close(self) -> None:
         """Close every connection and end the process."""
         with self._lock:
             self._end()
 
-    def _hand_over(self, client: socket.socket, server: socket.socket, label: str) -> None:
-        socket.send_fds(self._line, [label.encode()], [client.fileno(), server.fileno()])
+    def _tell(self, what: bytes, label: str) -> None:
+        with self._lock, suppress(OSError):  # without the process, there are no connections
+            if self._line is not None:
+                self._line.send(what + label.encode())
 
-    def _start(self) -> None:
-        self._line, other = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-        with other:
+    def _ask(self, question: bytes) -> Any:
+        """The process's answer; None without one."""
+        with suppress(OSError):
+            if self._line is not None:
+                self._line.send(question)
+                return json.loads(self._line.recv(LONGEST) or b"null")
+        return None
+
+    def _start(self) -> socket.socket:
+        line, other = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        with other, contextlib.ExitStack() as failed:
+            failed.callback(line.close)
             # -S: it needs no other package, and starts in a third of the time without them.
             self._process = subprocess.Popen(
                 [sys.executable, "-S", "-m", __name__, str(other.fileno())],
@@ -482,14 +497,29 @@ class PumpProcess:
                 env={**os.environ, "PYTHONPATH": str(Path(__file__).parents[2])},
                 start_new_session=True,  # it hears no Ctrl-C, and ends with the region
             )
+            failed.pop_all()
+        self._line, self._ended = line, threading.Event()
+        threading.Thread(target=self._end_when_idle, args=[self._ended], name="pump", daemon=True).start()
+        return line
+
+    def _end_when_idle(self, ended: threading.Event) -> None:
+        while not ended.wait(IDLE_SECONDS):
+            with self._lock:
+                if not ended.is_set() and not self._used and self._ask(_IDLE) is not False:
+                    self._end()
+                self._used = False
 
     def _end(self) -> None:
-        self._line.close()
+        line, process, self._line, self._process = self._line, self._process, None, None
+        if line is None or process is None:
+            return
+        self._ended.set()
+        line.close()
         try:
-            self._process.wait(END_SECONDS)
+            process.wait(END_SECONDS)
         except subprocess.TimeoutExpired:
-            self._process.kill()
-            self._process.wait()
+            process.kill()
+            process.wait()
 
 
 def new_pump() -> PumpThread | PumpProcess:
@@ -505,6 +535,8 @@ def serve(line: socket.socket) -> None:
         message, numbers, _, _ = socket.recv_fds(line, LONGEST, 2)
         if message == _QUESTION:
             line.send(json.dumps(pump.open()).encode())
+        elif message == _IDLE:
+            line.send(json.dumps(pump.idle()).encode())
         elif message[:1] == _ABANDON:
             pump.abandon(message[1:].decode())
         elif message[:1] == _RELEASE:

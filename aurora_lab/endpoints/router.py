@@ -205,7 +205,7 @@ class Router:
 
     @property
     def pump_pid(self) -> int | None:
-        """The id of the process that moves the bytes; None if it is this one."""
+        """The id of the process that moves the bytes; None if it is this one, or there is none now."""
         return self._pump.pid if isinstance(self._pump, PumpProcess) else None
 
     def close(self) -> None:

@@ -276,7 +276,9 @@ def test_a_thousand_idle_connections(name: str) -> None:
         pairs = [stack.enter_context(joined(pump, f"instance-{number % 3}")) for number in range(1000)]
         eventually(lambda: sum(pump.open().values()) == 1000, "all are open")
         assert set(pump.open()) == {"instance-0", "instance-1", "instance-2"}
-        assert threading.active_count() <= threads, "connections cost no threads"
+        assert threading.active_count() <= threads + 1, (
+            "one thread watches the process; connections cost none"
+        )
         before = time.process_time()
         for _ in range(200):
             for one in (pairs[0], pairs[500]):
@@ -334,10 +336,29 @@ def test_the_process_ends_with_whoever_started_it() -> None:
     """Also where nobody could tell it to."""
     pump = made("process")
     assert isinstance(pump, PumpProcess)
-    running = psutil.Process(pump.pid)
-    pump._line.close()
-    assert running.wait(10) == 0
+    with joined(pump):
+        running = psutil.Process(pump.pid)
+        pump._line.close()
+        assert running.wait(10) == 0
     pump.close()
+
+
+def test_the_process_is_there_only_for_connections(
+    process: PumpProcess, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("aurora_lab.endpoints.pump.IDLE_SECONDS", 0.01)
+    asked, ask = [], process._ask
+    monkeypatch.setattr(process, "_ask", lambda question: asked.append(question) or ask(question))
+    assert process.pid is None and process.open() == {}
+    for _ in range(2):
+        with joined(process) as one:
+            first = process.pid
+            process.abandon("other")
+            asked.clear()
+            eventually(lambda: len(asked) > 2, "the process has been asked whether it is idle")
+            one.client.sendall(b"x")
+            assert one.server.recv(1) == b"x" and process.pid == first
+        eventually(lambda: process.pid is None and not psutil.pid_exists(first), "it has ended")  # noqa: B023
 
 
 def test_a_server_that_vanishes_leaves_its_clients_waiting(pair: Joined) -> None:
