@@ -24,7 +24,7 @@ from time import monotonic
 from typing import Final, TypeVar
 
 from aurora_lab.cluster.types import Measurement
-from aurora_lab.models.billing import write_units
+from aurora_lab.models.billed_io import write_units
 from aurora_lab.models.serverless import VCPUS_PER_ACU
 from aurora_lab.region.parameters.effects import host_of
 from aurora_lab.region.records.engines import is_serverless

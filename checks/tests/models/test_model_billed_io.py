@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from aurora_lab.models.billing import LOG_UNIT_BYTES, write_units
+from aurora_lab.models.billed_io import LOG_UNIT_BYTES, write_units
 
 
 @pytest.mark.parametrize(

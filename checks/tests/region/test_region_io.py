@@ -7,7 +7,7 @@ from typing import Any
 import psycopg
 import pytest
 
-from aurora_lab.models.billing import write_units
+from aurora_lab.models.billed_io import write_units
 from aurora_lab.region.outside import client
 from local_region import LocalRegion, eventually
 
