@@ -27,8 +27,6 @@ from secrets import token_hex
 from time import time
 from typing import Any
 
-import psycopg
-
 from aurora_lab.cluster import connections, log_copies
 from aurora_lab.cluster.configuration import BUILT_IN_LIMITS, LOG_UNREADABLE, as_json, shell_quote
 from aurora_lab.cluster.connections import WRONG_PASSWORD, AdminConnection
@@ -38,6 +36,7 @@ from aurora_lab.cluster.servers import Servers, require_version
 from aurora_lab.cluster.template import control_value
 from aurora_lab.cluster.types import ClusterError
 from aurora_lab.runtime.base import Runtime, Server, ServerSpec, ServerStartError
+from aurora_lab.runtime.later import psycopg
 from aurora_lab.runtime.patience import wait_until
 from aurora_lab.runtime.ports import free_server_port
 

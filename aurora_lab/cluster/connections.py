@@ -8,13 +8,12 @@ import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from functools import cache
 from time import monotonic
-from typing import Any, Generic, TypeVar
-
-import psycopg
-from psycopg.conninfo import make_conninfo
+from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from aurora_lab.cluster.types import ClusterError, NotReachableError
+from aurora_lab.runtime.later import psycopg
 
 RV = TypeVar("RV")
 Kept = TypeVar("Kept")
@@ -31,8 +30,13 @@ WRONG_PASSWORD = "password authentication failed"
 
 Address = tuple[str, int]
 
+if TYPE_CHECKING:
+    _Connection = psycopg.Connection[tuple[Any, ...]]
+else:
+    _Connection = object  # until the first connection: see `_with_psycopg`
 
-class AdminConnection(psycopg.Connection[tuple[Any, ...]]):
+
+class AdminConnection(_Connection):
     """A connection that is closed if the server doesn't answer within `seconds`."""
 
     seconds = STATEMENT_SECONDS
@@ -56,6 +60,11 @@ class AdminConnection(psycopg.Connection[tuple[Any, ...]]):
         except StopIteration as ended:
             value: RV = ended.value
             return value
+
+
+@cache
+def _with_psycopg() -> type[AdminConnection]:
+    return type("AdminConnection", (AdminConnection, psycopg.Connection), {})
 
 
 def connect(
@@ -91,8 +100,10 @@ def connect(
         "require_auth": "scram-sha-256",
     }
     known = {option.keyword.decode() for option in psycopg.pq.Conninfo.get_defaults()}
-    conninfo = make_conninfo(**{name: value for name, value in options.items() if name in known})
-    connection = AdminConnection.connect(conninfo, autocommit=True, prepare_threshold=None)
+    conninfo = psycopg.conninfo.make_conninfo(
+        **{name: value for name, value in options.items() if name in known}
+    )
+    connection = _with_psycopg().connect(conninfo, autocommit=True, prepare_threshold=None)
     connection.seconds = seconds
     return connection
 

@@ -16,15 +16,13 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Final
 
-import psycopg
-from psycopg import sql
-
 from aurora_lab.cluster.configuration import conninfo
 from aurora_lab.cluster.connections import ADMINISTRATOR, AdminConnection, first_line
 from aurora_lab.cluster.log_copies import forks
 from aurora_lab.cluster.servers import Servers
 from aurora_lab.cluster.template import sql_file
 from aurora_lab.cluster.types import ClusterError
+from aurora_lab.runtime.later import psycopg, sql
 
 _DATABASES = """
     SELECT datname, oid::bigint FROM pg_database
@@ -292,7 +290,7 @@ def _open(servers: Servers, writer: str, database: str) -> Iterator[AdminConnect
 
 # Warns of changed privileges in a cluster that others follow: GRANT and REVOKE are not replicated.
 
-_NAME = sql.Identifier("rds_privileges_not_replicated")
+_NAME = "rds_privileges_not_replicated"
 _FUNCTION = """
     CREATE OR REPLACE FUNCTION pg_catalog.{}() RETURNS event_trigger LANGUAGE plpgsql AS $$
     BEGIN
@@ -310,13 +308,13 @@ def begin(connection: AdminConnection) -> None:
     """Install the warnings in a database. Can be repeated."""
     end(connection)
     for text in (_FUNCTION, _TRIGGER):
-        connection.execute(sql.SQL(text).format(_NAME))
+        connection.execute(sql.SQL(text).format(sql.Identifier(_NAME)))
 
 
 def end(connection: AdminConnection) -> None:
     """Remove the warnings from a database, or from a clone, which has them from its source."""
-    connection.execute(sql.SQL("DROP EVENT TRIGGER IF EXISTS {}").format(_NAME))
-    connection.execute(sql.SQL("DROP FUNCTION IF EXISTS pg_catalog.{}()").format(_NAME))
+    connection.execute(sql.SQL("DROP EVENT TRIGGER IF EXISTS {}").format(sql.Identifier(_NAME)))
+    connection.execute(sql.SQL("DROP FUNCTION IF EXISTS pg_catalog.{}()").format(sql.Identifier(_NAME)))
 
 
 # Fingerprints of everything that logical replication doesn't carry over, to detect changes of it.

@@ -12,13 +12,11 @@ from __future__ import annotations
 import logging
 from collections.abc import Mapping
 
-import psycopg
-from psycopg.errors import DependentObjectsStillExist
-
 from aurora_lab.cluster.connections import AdminConnection, first_line
 from aurora_lab.cluster.servers import Servers
 from aurora_lab.cluster.template import note, noted, sql_file
 from aurora_lab.cluster.types import ClusterError
+from aurora_lab.runtime.later import psycopg
 
 # Text sorted by ICU's rules, when a volume gets a PostgreSQL with another version of ICU.
 #
@@ -166,7 +164,7 @@ def _replace(connection: AdminConnection, todays: Signatures) -> None:
             try:
                 with connection.transaction():
                     connection.execute(f"DROP FUNCTION {doomed}".encode())
-            except DependentObjectsStillExist:
+            except psycopg.errors.DependentObjectsStillExist:
                 log.info("%s stays in %s: a view or function there asks it", doomed, connection.info.dbname)
         connection.execute(sql_file("functions.sql").encode())
         for name in () if todays else _signatures(connection):

@@ -13,8 +13,6 @@ from time import monotonic, time
 from types import TracebackType
 from typing import Any, Protocol
 
-import psycopg
-
 from aurora_lab.cluster.archive import Archive
 from aurora_lab.cluster.cluster_servers import ClusterServers, Notes
 from aurora_lab.cluster.layout import Layout, Writership
@@ -22,6 +20,7 @@ from aurora_lab.cluster.quorum import VolumeStatus
 from aurora_lab.cluster.servers import Servers
 from aurora_lab.cluster.types import ClusterError, InstanceSpec, Master, Measurement, Source, TopologyRow
 from aurora_lab.runtime.base import Server
+from aurora_lab.runtime.later import psycopg
 from aurora_lab.runtime.patience import wait_until
 
 GIVE_WAY_SECONDS = 20.0

@@ -11,8 +11,6 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
-import psycopg
-
 from aurora_lab.cluster import own_sql, power_cut, promotion, readers, volume
 from aurora_lab.cluster.archive import Archive
 from aurora_lab.cluster.backup import Backup
@@ -38,6 +36,7 @@ from aurora_lab.cluster.types import (
 )
 from aurora_lab.cluster.volume import Pages
 from aurora_lab.runtime.base import Runtime
+from aurora_lab.runtime.later import psycopg
 from aurora_lab.runtime.patience import wait_until
 
 

@@ -15,7 +15,6 @@ from importlib.resources import files
 from pathlib import Path
 from typing import Any
 
-import psycopg
 from filelock import FileLock
 
 from aurora_lab.cluster import connections
@@ -29,6 +28,7 @@ from aurora_lab.cluster.types import ClusterError
 from aurora_lab.runtime import locales, processes, rdsutils
 from aurora_lab.runtime.base import Runtime, Server, ServerSpec, ServerStartError, ToolError
 from aurora_lab.runtime.binaries import NOT_OFFERED
+from aurora_lab.runtime.later import psycopg
 from aurora_lab.runtime.ports import free_server_port
 
 Setting = dict[str, Any]

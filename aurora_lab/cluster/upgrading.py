@@ -25,9 +25,6 @@ from pathlib import Path
 from time import time
 from typing import Final, NamedTuple
 
-import psycopg
-from psycopg import sql
-
 from aurora_lab.cluster import connections, power_cut
 from aurora_lab.cluster.archive import Base, redo_log, size_of
 from aurora_lab.cluster.backup import Backup
@@ -40,6 +37,7 @@ from aurora_lab.cluster.template import LEAST, control_value, initdb_options, ma
 from aurora_lab.cluster.types import ClusterError
 from aurora_lab.runtime import postgis, processes, rdsutils
 from aurora_lab.runtime.base import Runtime, ServerSpec, ToolError
+from aurora_lab.runtime.later import psycopg, sql
 from aurora_lab.runtime.ports import free_server_port
 
 UPGRADE_SECONDS = 3600.0
@@ -69,7 +67,7 @@ _BY_PASSWORD = "local all rdsadmin scram-sha-256\n"
 log = logging.getLogger(__name__)
 FAULTS_FILE = "faults.json"
 """The storage nodes' faults (see `storage_nodes.py`)."""
-_GIVE_BACK = sql.SQL("""
+_GIVE_BACK = """
     WITH given AS (
         UPDATE pg_extension e SET extowner = r.oid FROM pg_roles r
         WHERE e.extname = {name} AND r.rolname = {owner} AND NOT r.rolsuper
@@ -77,7 +75,7 @@ _GIVE_BACK = sql.SQL("""
     INSERT INTO pg_shdepend
     SELECT d.oid, g.tableoid, g.oid, 0, 'pg_authid'::regclass, g.extowner, 'o'
     FROM given g, pg_database d WHERE d.datname = current_database()
-""")
+"""
 """`pg_upgrade` gives extensions to the administrator, so that their owners could neither update nor drop them. No
 statement changes an extension's owner."""
 
@@ -266,7 +264,7 @@ def _settle(servers: Servers, runtime: Runtime, data: Path, extensions: Sequence
         (servers.layout.folder / "delete_old_cluster.sh").unlink()
     statements: dict[str, tuple[str, ...]] = {}
     for database, name, owner in extensions:
-        give_back = _GIVE_BACK.format(name=name, owner=owner).as_string()
+        give_back = sql.SQL(_GIVE_BACK).format(name=name, owner=owner).as_string()
         statements[database] = (*statements.get(database, ()), give_back)
     statements["postgres"] = (*statements.pop("postgres", ()), "SELECT pg_switch_wal()", "CHECKPOINT")
     _with_server(servers, runtime, data, statements)

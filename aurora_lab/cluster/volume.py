@@ -15,9 +15,6 @@ from itertools import chain
 from pathlib import Path
 from time import sleep, time
 
-import psycopg
-from psycopg import sql
-
 from aurora_lab.cluster import archive as replay
 from aurora_lab.cluster import connections, log_copies
 from aurora_lab.cluster.archive import Archive, BackupError, image_of
@@ -32,6 +29,7 @@ from aurora_lab.cluster.connections import (
 from aurora_lab.cluster.layout import STANDBY_SIGNAL, Birth, Writership
 from aurora_lab.cluster.servers import REPLICATION_USER, START_SECONDS, STARTING, Servers
 from aurora_lab.cluster.types import ClusterError, Master, NotReachableError, NotTheWriterError, Source
+from aurora_lab.runtime.later import psycopg, sql
 from aurora_lab.runtime.patience import POLL_SECONDS, Patience
 
 PASSWORD_SECONDS = 5.0

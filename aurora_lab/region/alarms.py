@@ -11,10 +11,9 @@ from datetime import UTC, datetime, timedelta
 from functools import cache
 from typing import Any, ClassVar, Final
 
-from botocore.loaders import Loader
-
 from aurora_lab.models.metric_alarm import BEYOND, evaluation_range, judge
 from aurora_lab.models.target_tracking import AlarmState
+from aurora_lab.region.api.models import partitions
 from aurora_lab.region.notifications import Keeping, Notice, Notifications, note, plain, show
 from aurora_lab.region.reader_scaling.keeper import FASTEST_SECONDS
 from aurora_lab.region.state.clock import LabClock
@@ -191,7 +190,7 @@ def state_notices(alarm: Any, before: str, region: str, account: str) -> list[No
 @cache
 def region_title(name: str) -> str:
     """A Region's name in AWS's texts, such as `US West (Oregon)`."""
-    for partition in Loader().load_data("endpoints")["partitions"]:
+    for partition in partitions():
         if name in partition["regions"]:
             return str(partition["regions"][name]["description"])
     return name

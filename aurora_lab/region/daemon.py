@@ -6,6 +6,11 @@ true}` or `{"error": …}`. The process that started it may stop reading at any 
 
 from __future__ import annotations
 
+import gc
+
+if __name__ == "__main__":
+    gc.disable()  # until the region is ready: nearly all that is made until then stays
+
 import argparse
 import contextlib
 import faulthandler
@@ -19,6 +24,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable
+from importlib import import_module
 from pathlib import Path
 from typing import Any
 
@@ -30,13 +36,14 @@ from aurora_lab.endpoints.addresses import EVERYWHERE, LOOPBACK, Published
 from aurora_lab.endpoints.certificates import take_spare
 from aurora_lab.endpoints.router import PortTakenError
 from aurora_lab.region.home import Home, RegionInfo, fault_key
-from aurora_lab.region.outside.client import remember, version
+from aurora_lab.region.outside.release import remember, version
 from aurora_lab.region.region import Region
 from aurora_lab.region.resources.documents import CLUSTER, INSTANCE, REGION
 from aurora_lab.region.state.clock import DEFAULT_SCALE
 from aurora_lab.region.store import StateError
 from aurora_lab.runtime.base import RuntimeUnavailableError, ServerStartError, ToolError
 from aurora_lab.runtime.disk import is_full
+from aurora_lab.runtime.later import psycopg
 from aurora_lab.runtime.ports import NoPortError
 from aurora_lab.runtime.processes import alive
 from aurora_lab.runtime.select import choose
@@ -172,14 +179,17 @@ def run(
         home.write_info(info)
         log.info("ready: %s, router on %s:%d, %s", info.url, info.address, info.port, reason)
         say(ready=True)
+        gc.enable()
         version()  # Now, while nobody waits: an update may change the source while this process runs.
+        if short_lived:  # Whoever has started it is about to create a cluster.
+            _load_rds()
         while own.keep(info) and needed() and not stopping.wait(LOOK_SECONDS):
             pass
         log.info("stopping%s", "" if stopping.is_set() else ": its home, its program or its owner is gone")
 
 
 def _serve(region: Region, reason: str, stopping: threading.Event, stack: contextlib.ExitStack) -> RegionInfo:
-    # Imported late, because they make up most of the import time.
+    # Imported late: the clusters' servers start meanwhile.
     from aurora_lab.region.api.gate import Guests  # noqa: PLC0415
     from aurora_lab.region.api.server import HttpServer, serve  # noqa: PLC0415
     from aurora_lab.region.interfaces import Interfaces  # noqa: PLC0415
@@ -210,6 +220,11 @@ def _serve(region: Region, reason: str, stopping: threading.Event, stack: contex
         runtime=region.runtime.name,
         fault_key=fault_key(region.identity.token),
     )
+
+
+def _load_rds() -> None:
+    import_module("aurora_lab.region.rds.provider")
+    psycopg.pq.version()
 
 
 def _endpoint(text: str) -> tuple[int, str]:

@@ -17,24 +17,56 @@ from aurora_lab.region.api.gate import Guests
 from aurora_lab.region.api.models import service_model
 from aurora_lab.region.api.server import Application, Holds
 from aurora_lab.region.clusters.requests import PRODUCT as AURORA
-from aurora_lab.region.data_api.provider import DataApiProvider
-from aurora_lab.region.dsql.provider import DsqlProvider
 from aurora_lab.region.engines.mysql import AuroraMySql
-from aurora_lab.region.insights import InsightsProvider
 from aurora_lab.region.lab.api import LabApi
 from aurora_lab.region.moto.mount import MotoMount
 from aurora_lab.region.notifications import Notifications
 from aurora_lab.region.parts import PARTS
-from aurora_lab.region.rds.provider import RdsProvider
 from aurora_lab.region.reader_scaling.keeper import cloudwatch_alarms
-from aurora_lab.region.reader_scaling.provider import ScalingProvider
 from aurora_lab.region.region import Region
 from aurora_lab.region.state.part import Part
 from aurora_lab.region.state.region_state import RegionState, is_down
-from aurora_lab.region.tagging import TaggingProvider
 
 HELD_ANSWERS = 32
 """Answers that may be held for waiters at once, in all Regions; the HTTP server has more threads than that."""
+
+
+PROVIDERS: Final = {
+    "rds": "rds.provider:RdsProvider",
+    "application-autoscaling": "reader_scaling.provider:ScalingProvider",
+    "dsql": "dsql.provider:DsqlProvider",
+    "rds-data": "data_api.provider:DataApiProvider",
+    "pi": "insights:InsightsProvider",
+    "resourcegroupstaggingapi": "tagging:TaggingProvider",
+}
+"""The provider of each service, by botocore's name for the service. It is imported with its first request."""
+
+
+def provider_of(service: str) -> type:
+    found: type = resolve_name(f"{region.__name__}.{PROVIDERS[service]}")
+    return found
+
+
+class Providers(Mapping[str, object]):
+    """A Region's providers, each made when it is first asked for. Safe to share between threads."""
+
+    def __init__(self, region: RegionState) -> None:
+        self._region = region
+        self._made: dict[str, object] = {}
+
+    def __getitem__(self, service: str) -> object:
+        if service not in self._made:
+            self._made.setdefault(service, provider_of(service)(self._region))
+        return self._made[service]
+
+    def __contains__(self, service: object) -> bool:
+        return service in PROVIDERS
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(PROVIDERS)
+
+    def __len__(self) -> int:
+        return len(PROVIDERS)
 
 
 class Interfaces:
@@ -71,7 +103,7 @@ class Interfaces:
 
     def _application(self, region: RegionState, moto: MotoMount, lab: LabApi) -> Application:
         return Application(
-            {service: provider(region) for service, provider in PROVIDERS.items()},
+            Providers(region),
             moto,
             lab,
             region=region.name,
@@ -118,15 +150,6 @@ def _tell(functions: Sequence[str], region: RegionState, backend: Any) -> None:
 
 # Which parts of AWS's API the region has, read from its methods and its tables of request parameters.
 
-PROVIDERS: Final[dict[str, type]] = {
-    "rds": RdsProvider,
-    "application-autoscaling": ScalingProvider,
-    "dsql": DsqlProvider,
-    "rds-data": DataApiProvider,
-    "pi": InsightsProvider,
-    "resourcegroupstaggingapi": TaggingProvider,
-}
-"""The provider of each service, by botocore's name for the service."""
 MYSQL_LACKS = AuroraMySql.lacks
 
 
@@ -145,7 +168,7 @@ class Decided:
 def operations(service: str) -> dict[str, bool]:
     """AWS's actions by name, and whether the region has each."""
     return {
-        name: hasattr(PROVIDERS[service], method_name(name))
+        name: hasattr(provider_of(service), method_name(name))
         for name in service_model(service).operation_names
     }
 
@@ -189,7 +212,7 @@ def _rules_in(names: Mapping[str, object]) -> Iterator[RequestRules]:
 
 def _by_signature(service: str, operation: str) -> Decided:
     """For an action without a table: its method acts on each parameter that it names; others are refused."""
-    parameters = inspect.signature(getattr(PROVIDERS[service], method_name(operation))).parameters.values()
+    parameters = inspect.signature(getattr(provider_of(service), method_name(operation))).parameters.values()
     shape: Any = service_model(service).operation_model(operation).input_shape
     known = set(shape.members) if shape is not None else set()
     pages = pages_of(service, operation)

@@ -11,14 +11,13 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from botocore.loaders import Loader
-
 from aurora_lab.cluster.plane import ClusterPlane
 from aurora_lab.cluster.template import Spares, Template
 from aurora_lab.endpoints.addresses import Published
 from aurora_lab.endpoints.certificates import Authority
 from aurora_lab.endpoints.dns import Record
 from aurora_lab.endpoints.names import DOMAIN
+from aurora_lab.region.api.models import partitions
 from aurora_lab.region.clusters.endpoints import records
 from aurora_lab.region.clusters.replica_lag import replica_lag
 from aurora_lab.region.clusters.worker import ClusterWorker, worker_of
@@ -27,7 +26,7 @@ from aurora_lab.region.databases.worker import DatabaseWorker
 from aurora_lab.region.engines.versions import Engines
 from aurora_lab.region.global_databases.steps import next_step
 from aurora_lab.region.home import DEFAULT_REGION, Home
-from aurora_lab.region.outside.client import end_mysql_servers
+from aurora_lab.region.outside.servers import end_mysql_servers
 from aurora_lab.region.parts import PARTS
 from aurora_lab.region.resources.documents import CLUSTER, INSTANCE, REGION, Cluster, is_database, servers_of
 from aurora_lab.region.state.clock import LabClock
@@ -130,11 +129,9 @@ class Regions(Siblings):
 
 def rds_regions() -> frozenset[str]:
     """The Regions in which AWS has RDS, as botocore knows them."""
-    # botocore's file of endpoints is large: it is read for this question and not kept.
-    found = Loader().load_data("endpoints")
     return frozenset(
         name
-        for partition in found["partitions"]
+        for partition in partitions()
         if partition["partition"] == "aws"
         for name in partition["services"].get("rds", {}).get("endpoints", {})
         if name in partition["regions"]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import hashlib
 import os
@@ -268,9 +269,12 @@ def fingerprint(tree: Path) -> str:
 @functools.cache
 def _fingerprint(tree: Path, _changed: tuple[int, ...]) -> str:
     digest = hashlib.sha256(tree.name.encode())
-    for path in sorted(path for part in _PARTS for path in (tree / part).rglob("*")):
-        if path.is_file():
-            digest.update(f"{path.relative_to(tree)}:{path.stat().st_size}\n".encode())
+    # As texts: pathlib would take a tenth of a region's start. They are sorted as paths are, folder by folder.
+    found = [f"{at}/{name}" for part in _PARTS for at, _, names in os.walk(tree / part) for name in names]
+    for path in sorted(found, key=lambda path: path.split("/")):
+        with contextlib.suppress(OSError):  # a link that leads nowhere
+            size = os.stat(path).st_size  # noqa: PTH116
+            digest.update(f"{path.removeprefix(f'{tree}/')}:{size}\n".encode())
     return digest.hexdigest()[:8]
 
 

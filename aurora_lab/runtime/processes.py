@@ -221,7 +221,7 @@ def _started(pid: int) -> str:
 def left_tools(below: Path, folder: Path, variable: str) -> list[psutil.Process]:
     """Programs of `folder` that work below `below`, and whose owner, named in their environment, is gone."""
     found = []
-    for pid, command in command_lines():
+    for pid, command in command_lines(str(folder)):
         if Path("".join(command[:1])).parent == folder:
             with contextlib.suppress(psutil.Error, OSError):
                 process = psutil.Process(pid)

@@ -22,7 +22,7 @@ from aurora_lab.course.places import find_places
 from aurora_lab.course.progress import PROGRESS, LessonRecord, Progress
 from aurora_lab.region.home import Home
 from aurora_lab.region.outside import client
-from aurora_lab.region.outside.client import end_servers
+from aurora_lab.region.outside.servers import end_servers
 
 
 @click.command("reset")

@@ -47,7 +47,7 @@ READ_SECONDS = 10.0
 CALM = 20_000
 """New objects until a child looks for garbage. Python's own 700 are for heaps that begin small."""
 NEEDED = (
-    *("aurora_lab.region.daemon", "aurora_lab.region.api.server", "aurora_lab.region.api.server"),
+    *("aurora_lab.region.daemon", "aurora_lab.region.api.server", "aurora_lab.region.outside.client"),
     *("aurora_lab.region.lab.api", "aurora_lab.region.rds.provider", "aurora_lab.runtime.embedded"),
     *("aurora_lab.region.interfaces", "aurora_lab.region.moto.mount", "aurora_lab.endpoints.signing"),
     *(
@@ -72,13 +72,13 @@ def load(more: Sequence[str] = ()) -> None:
     modules = [importlib.import_module(name) for name in (*NEEDED, *more)]
     from aurora_lab.region.api.codec.select import codec_for  # noqa: PLC0415
     from aurora_lab.region.api.models import paginators  # noqa: PLC0415
-    from aurora_lab.region.outside import client  # noqa: PLC0415
+    from aurora_lab.region.outside import release  # noqa: PLC0415
     from aurora_lab.runtime.binaries import find_binaries  # noqa: PLC0415
 
     codec_for("rds")
     paginators("rds")
-    client.version()  # of the code loaded now, even if the files change later
-    client.code()
+    release.version()  # of the code loaded now, even if the files change later
+    release.code()
     with contextlib.suppress(RuntimeUnavailableError):
         find_binaries()
     for module in modules:

@@ -10,10 +10,9 @@ import zlib
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import lru_cache
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from botocore import xform_name
-from botocore.model import OperationModel
 
 from aurora_lab.region.api.codec.base import (
     Codec,
@@ -25,6 +24,9 @@ from aurora_lab.region.api.codec.base import (
 )
 from aurora_lab.region.api.errors import AwsError, not_implemented
 from aurora_lab.region.api.models import paginators, service_model
+
+if TYPE_CHECKING:
+    from botocore.model import OperationModel
 
 Method = Callable[..., dict[str, Any] | None]
 

@@ -162,6 +162,7 @@ class HttpServer:
             channel_timeout=IDLE_SECONDS,
             cleanup_interval=10,
             max_request_body_size=LARGEST_BODY,
+            asyncore_loop_timeout=10,  # only for that cleanup: an answer wakes the loop
             asyncore_use_poll=True,  # select() ends at file descriptor 1024
             ident=None,
         )
@@ -379,7 +380,7 @@ class Application:
         down: Callable[[], bool] = lambda: False,
         guests: Guests | None = None,
     ) -> None:
-        self._providers = dict(providers)
+        self._providers = providers
         self._fallback = fallback
         self._lab = lab
         self._region = region

@@ -14,12 +14,9 @@ from itertools import pairwise
 from math import isfinite
 from typing import Any, NamedTuple
 
-import psycopg
-from psycopg.adapt import Transformer
-from psycopg.pq import Format
-
 from aurora_lab.region.api.errors import AwsError, aws_error
 from aurora_lab.region.protocol.tokens import Token, scan
+from aurora_lab.runtime.later import psycopg
 
 NAME = re.compile("[A-Za-z0-9_]+")
 READS = frozenset({"select", "values", "table", "show", "explain"})
@@ -354,7 +351,7 @@ class Fields:
         return partial(self._array, kind.name) if kind.is_array else self._converters.get(kind.name, _text)
 
     def _array(self, element: str, text: str) -> Field:
-        items = Transformer().get_loader(TEXT_ARRAY, Format.TEXT).load(text.encode())
+        items = psycopg.adapt.Transformer().get_loader(TEXT_ARRAY, psycopg.pq.Format.TEXT).load(text.encode())
         if any(isinstance(item, list) for item in items):
             raise unsupported("The result contains a multidimensional array.")
         name, convert = OF_ARRAYS.get(element, ("stringValue", self._converters.get(element, _text)))

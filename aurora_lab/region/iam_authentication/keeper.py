@@ -17,9 +17,6 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-import psycopg
-from psycopg import sql
-
 from aurora_lab.cluster import servers
 from aurora_lab.cluster.connections import Address, verifier
 from aurora_lab.cluster.types import ClusterError
@@ -42,6 +39,7 @@ from aurora_lab.region.state.part import Part
 from aurora_lab.region.state.region_state import RegionState
 from aurora_lab.region.store import Document, Kind, Store
 from aurora_lab.region.workers.worker import worker_of_instance
+from aurora_lab.runtime.later import psycopg, sql
 from aurora_lab.runtime.patience import wait_until
 
 if TYPE_CHECKING:
@@ -365,7 +363,7 @@ def _over(found: SignedRequest, place: Place, now: datetime) -> str:
 
 KIND: Final = Kind[Document]("LentPassword")
 """The kind of documents that exist only during a login."""
-Administrator = Callable[[], psycopg.Connection[Any]]
+Administrator = Callable[[], "psycopg.Connection[Any]"]
 OWN = "SELECT rolpassword FROM pg_catalog.pg_authid WHERE rolname = %s"
 
 

@@ -8,14 +8,15 @@ import logging
 import os
 import threading
 from collections.abc import Callable, Iterable
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import Any
+from urllib.parse import parse_qsl, unquote
 
 import psutil
-from werkzeug.exceptions import HTTPException
-from werkzeug.wrappers import Request, Response
 
 from aurora_lab.cluster.types import ClusterError, NotReachableError
+from aurora_lab.region.api.codec.base import HttpRequest, HttpResponse, read_body, read_head, write
+from aurora_lab.region.api.errors import AwsError
 from aurora_lab.region.clusters.replica_lag import ReplicaLagError, replica_lag, set_replica_lag
 from aurora_lab.region.clusters.worker import worker_of
 from aurora_lab.region.dsql.clusters import DsqlClusters
@@ -24,7 +25,7 @@ from aurora_lab.region.home import TOKEN_HEADER, fault_key
 from aurora_lab.region.iam_authentication.keeper import expire_tokens
 from aurora_lab.region.lab.faults import FaultError, do_fault
 from aurora_lab.region.lab.status import LiveView, Measuring, clusters_status, databases_status
-from aurora_lab.region.outside.client import releases
+from aurora_lab.region.outside.release import releases
 from aurora_lab.region.reader_scaling.keeper import cooldowns
 from aurora_lab.region.resources.documents import CLUSTER, INSTANCE, Instance, server_of
 from aurora_lab.region.security_groups.rules import closed_instances
@@ -65,31 +66,33 @@ class LabApi:
         self._live = LiveView(region)
 
     def __call__(self, environ: dict[str, Any], start_response: Callable[..., Any]) -> Iterable[bytes]:
-        request = Request(environ)
-        request.max_content_length = LARGEST_BODY
+        request = read_head(environ)
         try:
-            status, answer = self._answer(request)
+            status, answer = self._answer(replace(request, body=read_body(environ, LARGEST_BODY)))
         except LabError as error:
             status, answer = 400, {"error": str(error)}
         except (RuntimeUnavailableError, ServerStartError, ToolError) as error:
             # The container engine is gone, for instance: the sentence says what to do.
             log.warning("the lab interface failed: %s", error)
             status, answer = 500, {"error": str(error)}
-        except HTTPException as error:
-            status, answer = error.code or 400, {"error": error.description}
+        except AwsError as error:
+            status, answer = error.status, {"error": error.message}
         except Exception as error:
             log.exception("the lab interface failed")
             why = complaint(self._region.home.folder) if is_full(error) else ""
             status, answer = 500, {"error": why or "The region failed while it answered. Its log says why."}
         if isinstance(answer, bytes):
-            return Response(answer, status, content_type="application/x-pem-file")(environ, start_response)
-        return Response(json.dumps(answer), status, content_type="application/json")(environ, start_response)
+            response = HttpResponse(status, answer, {"Content-Type": "application/x-pem-file"})
+        else:
+            response = HttpResponse(status, json.dumps(answer).encode(), {"Content-Type": "application/json"})
+        return write(response, start_response, head=request.method == "HEAD")
 
-    def _answer(self, request: Request) -> tuple[int, Any]:
-        asked = request.args.get("region", self._region.name)
+    def _answer(self, request: HttpRequest) -> tuple[int, Any]:
+        path, query = unquote(request.path), dict(parse_qsl(request.query, keep_blank_values=True))
+        asked = query.get("region", self._region.name)
         if asked != self._region.name:
             return self._of(asked)._answer(request)
-        region, name = self._region, request.path.removeprefix("/_lab/")
+        region, name = self._region, path.removeprefix("/_lab/")
         if request.method == "GET":
             looks: dict[str, Callable[[], Any]] = {
                 "status": self.status,
@@ -103,17 +106,17 @@ class LabApi:
                 "outages": lambda: {"zones": sorted(outages(region))},
                 "closed": lambda: {"closed": list(dict.fromkeys(closed_instances(region).values()))},
                 "ledger": self._region.ledger.show,
-                "connections": lambda: self.connections(request.args.get("host")),
-                "capacity": lambda: self.capacity(request.args.get("cluster", "")),
-                "cooldowns": lambda: cooldowns(region, f"cluster:{request.args.get('cluster', '').lower()}"),
+                "connections": lambda: self.connections(query.get("host")),
+                "capacity": lambda: self.capacity(query.get("cluster", "")),
+                "cooldowns": lambda: cooldowns(region, f"cluster:{query.get('cluster', '').lower()}"),
                 "dsql": lambda: {
-                    "transactions": region.part(DsqlClusters).outcomes(request.args.get("cluster", ""))
+                    "transactions": region.part(DsqlClusters).outcomes(query.get("cluster", ""))
                 },
             }
             if name in looks:
                 return 200, looks[name]()
-            return 404, {"error": f"There is nothing at {request.path}."}
-        token, given = self._region.identity.token, request.headers.get(TOKEN_HEADER, "")
+            return 404, {"error": f"There is nothing at {path}."}
+        token, given = self._region.identity.token, request.header(TOKEN_HEADER.lower())
         allowed = [token, fault_key(token)] if name in ("fault", "global-lag") else [token]
         if not any(hmac.compare_digest(given.encode(), item.encode()) for item in allowed):
             return 403, {"error": f"This needs the region's token in the header {TOKEN_HEADER}."}
@@ -129,8 +132,11 @@ class LabApi:
             "mysql": self._mysql,
         }
         if request.method != "POST" or name not in actions:
-            return 404, {"error": f"There is nothing at {request.path} for {request.method}."}
-        body = request.get_json(force=True, silent=True)
+            return 404, {"error": f"There is nothing at {path} for {request.method}."}
+        try:
+            body = json.loads(request.body)
+        except (ValueError, RecursionError):
+            body = None
         if not isinstance(body, dict):
             raise LabError("The body must be a JSON object.")
         return 200, actions[name](body)

@@ -14,8 +14,6 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from typing import TYPE_CHECKING, Any, Final
 
-from botocore.model import OperationNotFoundError
-
 from aurora_lab.region.api.codec.base import HttpResponse
 from aurora_lab.region.api.errors import AwsError, not_implemented
 from aurora_lab.region.api.server import Application, Fallback, Holds
@@ -25,6 +23,7 @@ from aurora_lab.region.notifications import correct_events
 from aurora_lab.region.reader_scaling.keeper import Alarm
 from aurora_lab.region.security_groups.ec2 import same_names
 from aurora_lab.region.state.metrics import NAMESPACE, Metrics, Sample
+from aurora_lab.runtime.later import botocore_model
 
 if TYPE_CHECKING:
     from _typeshed.wsgi import WSGIApplication, WSGIEnvironment
@@ -85,7 +84,7 @@ class MotoMount:
         except NotImplementedError as error:
             raise not_implemented(f"This operation of {service}") from error
         except AssertionError as error:
-            if not isinstance(error.__context__, OperationNotFoundError):
+            if not isinstance(error.__context__, botocore_model.OperationNotFoundError):
                 raise
             raise _no_operation(service) from error
         kind = response.headers.get("Content-Type", "")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import hashlib
 import json
 import os
 import subprocess
@@ -11,16 +10,11 @@ import sys
 import threading
 import urllib.error
 import urllib.request
-from collections.abc import Callable, Collection, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
-from functools import cache
 from http import HTTPStatus
 from http.client import HTTPException
-from importlib.metadata import PackageNotFoundError
-from importlib.metadata import version as installed
 from pathlib import Path
 from time import sleep
 from typing import IO, Any, Protocol
@@ -29,10 +23,9 @@ import psutil
 from filelock import FileLock, Timeout
 
 from aurora_lab.region.home import TOKEN_HEADER, Home, RegionInfo
-from aurora_lab.region.resources.documents import REGION
+from aurora_lab.region.outside.release import code
+from aurora_lab.region.outside.servers import end_servers
 from aurora_lab.region.state.clock import DEFAULT_SCALE
-from aurora_lab.region.store import Store
-from aurora_lab.runtime.base import RuntimeUnavailableError
 from aurora_lab.runtime.building import own_folder
 from aurora_lab.runtime.patience import Patience, wait_until
 from aurora_lab.runtime.processes import alive
@@ -364,85 +357,6 @@ def _message(line: bytes) -> dict[str, Any]:
     return message if isinstance(message, dict) else {}
 
 
-# Servers that a region has left running, because it was killed.
-
-SERVER_SECONDS = 10.0
-
-
-def end_servers(home: Home, runtimes: tuple[str, ...] = ("embedded", "auto")) -> None:
-    """Stop every server and storage node with files below a home whose region has ended.
-
-    If the region's own runtime is not known, both are searched; `auto` finds containers, if there are any.
-    """
-    from aurora_lab.runtime.select import choose  # noqa: PLC0415 - asks the container engine
-
-    if not home.data.is_dir():
-        return
-    end_mysql_servers(home)
-    for name in runtimes:
-        with suppress(RuntimeUnavailableError):
-            runtime, _ = choose(name, home.folder)
-            if servers := runtime.strays(home.data, ()):
-                with ThreadPoolExecutor(len(servers)) as threads:
-                    list(threads.map(lambda server: server.stop("fast", SERVER_SECONDS), servers))
-            runtime.end_programs(home.data)
-            runtime.close()
-
-
-def end_mysql_servers(home: Home, known: Collection[str] = ()) -> None:
-    """End the MySQL servers of all clusters below a home but the known ones, by resource id in lower case."""
-    clusters = home.data.resolve() / "clusters"
-    if any(clusters.glob("*/volume/seed/ibdata1")):  # to look through all processes takes a while
-        from aurora_lab.runtime.mysql.server import running_below  # noqa: PLC0415 - only where there is MySQL
-
-        for server in running_below(clusters):
-            if server.spec.data.relative_to(clusters).parts[0] not in known:
-                server.stop(seconds=SERVER_SECONDS)
-
-
-# Which release of aurora-lab this is, determined by its own source.
-#
-# Nobody has to raise a number, and a checkout, an installed wheel and a plain copy of one commit have the same.
-
-DISTRIBUTIONS = ("aurora-lab", "aurora-lab-region")
-"""The whole lab, and the region alone (`docker/region`): both have the package."""
-PACKAGE = Path(__file__).resolve().parents[2]
-BEHIND = ("models", "runtime", "cluster", "endpoints", "region")
-"""The packages that a region's process runs; other changes don't call for a new process."""
-APART = frozenset({"__pycache__", "_course"})
-"""Folders without source: Python's compiled files, and the lessons, which only an installed package has."""
-
-
-@cache
-def version() -> str:
-    """As `0.1.0+5f3c9a2b81`: the distribution's version, and the digest of all of the package's source."""
-    return f"{_number()}+{_digest('')}"
-
-
-def _number() -> str:
-    for name in DISTRIBUTIONS:
-        with suppress(PackageNotFoundError):
-            return installed(name)
-    return "0"
-
-
-def code() -> str:
-    """The digest of the code that a region's process runs."""
-    return _digest(*BEHIND)
-
-
-@cache
-def _digest(*folders: str) -> str:
-    digest = hashlib.sha256()
-    for folder in folders:
-        for path in sorted((PACKAGE / folder).rglob("*")):
-            inside = path.relative_to(PACKAGE)
-            hidden = path.name.startswith(".")  # an editor's
-            if not hidden and APART.isdisjoint(inside.parts) and path.is_file():
-                digest.update(f"{inside.as_posix()}\0".encode() + path.read_bytes() + b"\0")
-    return digest.hexdigest()[:10]
-
-
 # After an update, the region's process is still the earlier release's: it is replaced.
 #
 # A region keeps the list of the releases that have run on its home, by the digest of the code that its process runs.
@@ -455,8 +369,6 @@ def _digest(*folders: str) -> str:
 # So a release takes over by itself only once. Two checkouts that share a home don't keep ending each other's region,
 # and only `aurora-lab stop` and `aurora-lab start` bring back an older release.
 
-KEPT = 500
-"""Releases that a home remembers."""
 LATER = (
     "This region runs with another aurora-lab, which came after this one. "
     "To run it with this one, use `aurora-lab stop` and then `aurora-lab start`."
@@ -489,17 +401,6 @@ class Found:
             "aurora-lab has been updated: the region's process is replaced by a new one, "
             f"and its clusters and their data go on.{also}"
         )
-
-
-def remember(store: Store) -> None:
-    """Record that this release's region runs on the home of `store`."""
-    ran = [each for each in releases(store) if each != code()]
-    store.put(REGION, "releases", {"ran": [*ran, code()][-KEPT:]})
-
-
-def releases(store: Store) -> list[str]:
-    """The releases that have run on this home, the last one to start at the end."""
-    return list((store.stored(REGION, "releases") or {}).get("ran", []))
 
 
 def find(home: Home) -> Found | None:

@@ -12,7 +12,7 @@ import psutil
 from aurora_lab.endpoints import hosts_file
 from aurora_lab.region.home import MEMORY, Home
 from aurora_lab.region.outside import client
-from aurora_lab.region.outside.client import end_servers
+from aurora_lab.region.outside.servers import end_servers
 from aurora_lab.runtime import building, owned
 
 HOSTS, BEFORE = "hosts", "before"

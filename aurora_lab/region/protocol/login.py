@@ -7,10 +7,9 @@ import ssl
 from collections.abc import Iterable
 from contextlib import suppress
 
-import scramp  # type: ignore[import-untyped]
-
 from aurora_lab.cluster.connections import Address
 from aurora_lab.region.protocol.messages import Channel, ClosedError, RefusedError, refusal, take_text, text
+from aurora_lab.runtime.later import scramp
 
 MECHANISM = "SCRAM-SHA-256"
 CLEARTEXT, SASL, SASL_CONTINUE, SASL_FINAL, WELCOME = (

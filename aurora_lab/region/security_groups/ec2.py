@@ -9,7 +9,6 @@ import importlib
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any
-from unittest.mock import patch
 
 from aurora_lab.region.clusters.documents import SECURITY_GROUP
 from aurora_lab.region.notifications import store_changes
@@ -88,6 +87,8 @@ def _keep(
 @contextmanager
 def same_names() -> Iterator[None]:
     """Gives moto's default VPC, its subnets and its group the ids that the RDS API shows."""
+    from unittest.mock import patch  # noqa: PLC0415 - only with moto
+
     models = importlib.import_module("moto.ec2.models")
     subnets = iter(DEFAULT_SUBNETS)
     another = models.subnets.random_subnet_id

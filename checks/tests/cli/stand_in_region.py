@@ -13,7 +13,7 @@ from typing import Any
 import click.testing
 
 from aurora_lab.region.home import Home, RegionInfo
-from aurora_lab.region.outside.client import code
+from aurora_lab.region.outside.release import code
 
 Run = Callable[..., click.testing.Result]
 """Runs `aurora-lab` in the test's own process."""

@@ -18,7 +18,7 @@ from aurora_lab import cli
 from aurora_lab.cli.main import COMMANDS, main
 from aurora_lab.cli.region import connect
 from aurora_lab.region.home import Home
-from aurora_lab.region.outside.client import code
+from aurora_lab.region.outside.release import code
 from aurora_lab.region.state.clock import timestamp
 from running import ran
 

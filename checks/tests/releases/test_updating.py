@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.course.surroundings import IN_USE, enter_region
-from aurora_lab.region.outside import client
+from aurora_lab.region.outside import client, release
 from aurora_lab.region.outside.client import Age
 from aurora_lab.region.store import Store
 from local_region import LocalRegion, eventually, local_region
@@ -55,7 +55,7 @@ def test_a_region_of_an_earlier_release_is_replaced(
     assert client.status(region.home)["scale"] == 25.0
     region.wait_available(cluster["DBClusterIdentifier"])
     assert region.ask(cluster["Endpoint"], "SELECT i FROM item") == [(7,)]
-    assert client.status(region.home)["releases"] == ["0000000000", client.code()]
+    assert client.status(region.home)["releases"] == ["0000000000", release.code()]
 
 
 def test_many_who_find_it_replace_it_once(region: LocalRegion) -> None:
@@ -70,7 +70,7 @@ def test_many_who_find_it_replace_it_once(region: LocalRegion) -> None:
 def test_two_releases_do_not_end_each_other_s_region_in_turns(
     region: LocalRegion, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    had_run(region, client.code(), "ffffffffff")
+    had_run(region, release.code(), "ffffffffff")
     found = client.find(region.home)
     assert found is not None
     assert found.age is Age.LATER
@@ -85,7 +85,7 @@ def test_a_copy_is_the_same_release_and_a_change_is_another(tmp_path: Path) -> N
     shutil.copytree(package, copy, ignore=shutil.ignore_patterns("__pycache__"))
 
     def told() -> list[str]:
-        program = "from aurora_lab.region.outside.client import code, version; print(version(), code())"
+        program = "from aurora_lab.region.outside.release import code, version; print(version(), code())"
         done = ran(
             [sys.executable, "-c", program],
             env={**os.environ, "PYTHONPATH": str(tmp_path)},
@@ -94,7 +94,7 @@ def test_a_copy_is_the_same_release_and_a_change_is_another(tmp_path: Path) -> N
         )
         return done.stdout.split()
 
-    ours = [client.version(), client.code()]
+    ours = [release.version(), release.code()]
     assert told() == ours
     (copy / "view" / "words.py").write_text("")
     version, code = told()

@@ -16,15 +16,13 @@ from functools import lru_cache
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Protocol
 from urllib.parse import quote, unquote_to_bytes
-from xml.sax.saxutils import escape
-
-from botocore.model import OperationModel, ServiceModel, Shape
 
 from aurora_lab.region.api.errors import AwsError, aws_error
 from aurora_lab.region.api.models import error_code
 
 if TYPE_CHECKING:
     from _typeshed.wsgi import StartResponse, WSGIEnvironment
+    from botocore.model import OperationModel, ServiceModel, Shape
 
 
 class Codec(Protocol):
@@ -424,6 +422,7 @@ def _xml(error: AwsError, style: Style, request_id: str, namespace: str) -> str:
     )
 
 
+_ENTITIES = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "\r": "&#13;"})
 _PLAIN = re.compile(r"[ !#-%'-;=?-~]*").fullmatch
 """ASCII without the characters that have to be escaped."""
 
@@ -434,7 +433,7 @@ def xml_text(text: str) -> str:
         return text
     if not text.isprintable():
         text = "".join(c if _in_xml(c) else "\ufffd" for c in text)
-    return escape(text, {'"': "&quot;", "\r": "&#13;"})
+    return text.translate(_ENTITIES)
 
 
 def _in_xml(c: str) -> bool:

@@ -9,11 +9,10 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from functools import cached_property
-from typing import Any, NoReturn
+from typing import TYPE_CHECKING, Any, NoReturn
 from urllib.parse import parse_qs
 
 import cbor2
-from botocore.model import OperationModel, ServiceModel
 
 from aurora_lab.region.api.codec.base import (
     BITS,
@@ -42,6 +41,9 @@ from aurora_lab.region.api.codec.base import (
     write_error,
 )
 from aurora_lab.region.api.errors import AwsError
+
+if TYPE_CHECKING:
+    from botocore.model import OperationModel, ServiceModel
 
 Decoder = Callable[[Any, Any, Path], Any]
 

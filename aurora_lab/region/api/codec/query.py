@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from typing import Any
-
-from botocore.model import OperationModel, ServiceModel, Shape
+from typing import TYPE_CHECKING, Any
 
 from aurora_lab.region.api.codec.base import (
     WANTED,
@@ -27,6 +25,9 @@ from aurora_lab.region.api.codec.base import (
     xml_text,
 )
 from aurora_lab.region.api.errors import AwsError
+
+if TYPE_CHECKING:
+    from botocore.model import OperationModel, ServiceModel, Shape
 
 DEPTH = 12
 """The maximum depth of a field's name; no operation needs as much."""

@@ -1,0 +1,61 @@
+"""What a region has imported when it is ready: most of a start's time goes into imports."""
+
+from __future__ import annotations
+
+import json
+import sys
+from pathlib import Path
+
+from aurora_lab.region.home import Home
+from aurora_lab.runtime.building import own_folder
+from running import ran
+
+LATER = {
+    *(
+        "botocore.loaders",
+        "botocore.model",
+        "psycopg",
+        "pymysql",
+        "scramp",
+        "cryptography",
+        "moto",
+        "werkzeug",
+    ),
+    *("urllib.request", "importlib.metadata", "unittest", "docker", "aurora_lab.region.rds.provider"),
+    *("aurora_lab.models.billing", "aurora_lab.cluster.mysql", "aurora_lab.runtime.mysql.server"),
+}
+MOST_OWN = 215
+"""A module of the lab's takes a millisecond. Whoever needs more at the start may find others that can wait."""
+PROGRAM = """
+import json, os, signal, sys
+from aurora_lab.region import daemon
+
+def say(**message):
+    if message.get("ready"):
+        print(json.dumps(list(sys.modules)))
+        os.kill(os.getpid(), signal.SIGTERM)
+
+daemon.say = say
+sys.exit(daemon.main(sys.argv[1:]))
+"""
+
+
+def imported(home: Home) -> set[str]:
+    options = [
+        "--home",
+        str(home.folder),
+        "--runtime",
+        "embedded",
+        "--templates",
+        str(own_folder() / "templates"),
+    ]
+    return set(json.loads(ran([sys.executable, "-c", PROGRAM, *options], check=True, timeout=None).stdout))
+
+
+def test_a_region_is_ready_before_it_loads_what_requests_need(server_folder: Path) -> None:
+    home = Home(server_folder / "home")
+    imported(home)  # the first start may have to make a template
+    found = imported(home)
+    assert "aurora_lab.region.lab.api" in found
+    assert not LATER & found
+    assert sum(name.startswith("aurora_lab") for name in found) <= MOST_OWN
