@@ -7,7 +7,7 @@ from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from time import monotonic, time
 from types import TracebackType
@@ -290,6 +290,10 @@ class ClusterPlane(ABC):
         nothing, but not while the writer is idle.
         """
 
+    def measure_quiet(self, resource_id: str) -> Measurement:
+        """As `measure`, for an instance in which probably nothing has happened."""
+        return self.measure(resource_id)
+
     @abstractmethod
     def connect(self, resource_id: str, dbname: str = "postgres") -> psycopg.Connection[Any]:
         """The administrator's new connection to an instance (autocommit). Raises NotReachableError, and ClusterError if
@@ -439,6 +443,8 @@ class Lag:
     def __init__(self) -> None:
         self._written: deque[tuple[float, int]] = deque(maxlen=_KEPT)
         self.pulse: Pulse | None = None
+        self.traces: dict[str, tuple[object, Measurement]] = {}
+        """By instance, its last measurement if that was a quiet one, with the server's trace just before."""
 
     def note(self, lsn: int, followers: str = "", asked: float = 0.0) -> None:
         """Record that the writer's log has reached `lsn`."""
@@ -461,6 +467,7 @@ class Lag:
 def measure(servers: Servers, lag: Lag, name: str, brief: bool) -> Measurement:
     """Measure an instance. Raises NotReachableError."""
     server = servers.need(name)
+    lag.traces.pop(name, None)
     asked = time()
     ((reader, lsn, followers, alone),) = servers.sessions.rows(name, _MEASURE, seconds=MEASURE_SECONDS)
     if not reader:
@@ -476,3 +483,18 @@ def measure(servers: Servers, lag: Lag, name: str, brief: bool) -> Measurement:
         name, _COUNTS.format(writes=writes), seconds=MEASURE_SECONDS
     )
     return Measurement(reader, lsn, behind, connections, memory, cpu, pages, log_writes, log_bytes, stuck)
+
+
+def measure_quiet(servers: Servers, lag: Lag, name: str) -> Measurement:
+    """Repeat the last measurement if the server's trace is the same: a new session would take it 20 ms."""
+    server = servers.need(name)
+    asked, trace, pulse = time(), server.trace(), lag.pulse
+    before, found = lag.traces.get(name, (None, None))
+    if found is None or trace is None or trace != before or pulse is None:
+        found = measure(servers, lag, name, brief=False)
+        if found.calm:
+            lag.traces[name] = (trace, found)
+        return found
+    if not found.in_recovery:
+        lag.pulse = replace(pulse, at=asked)
+    return replace(found, cpu_seconds=server.cpu_seconds())

@@ -19,7 +19,7 @@ from aurora_lab.cluster.configuration import as_json, parameters_text
 from aurora_lab.cluster.connections import ADMINISTRATOR
 from aurora_lab.cluster.layout import Layout, Writership
 from aurora_lab.cluster.parameters import accepted, limits_of
-from aurora_lab.cluster.plane import ClusterPlane, Watch, measure
+from aurora_lab.cluster.plane import ClusterPlane, Watch, measure, measure_quiet
 from aurora_lab.cluster.quorum import VolumeStatus, positions
 from aurora_lab.cluster.servers import Servers
 from aurora_lab.cluster.storage_nodes import StorageNodes
@@ -192,6 +192,9 @@ class PostgreSqlPlane(ClusterPlane):
 
     def measure(self, resource_id: str, brief: bool = False) -> Measurement:
         return measure(self.servers, self._lag, resource_id.lower(), brief)
+
+    def measure_quiet(self, resource_id: str) -> Measurement:
+        return measure_quiet(self.servers, self._lag, resource_id.lower())
 
     def connect(
         self,

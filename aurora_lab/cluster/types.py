@@ -98,6 +98,11 @@ class Measurement:
     stuck: str = ""
     """Why a reader doesn't follow its writer at the moment; empty if it does."""
 
+    @property
+    def calm(self) -> bool:
+        """Whether it shows no client, and no log that is still to come."""
+        return not (self.connections or self.lag_ms or self.stuck)
+
 
 @dataclass(frozen=True, slots=True)
 class TopologyRow:

@@ -143,7 +143,11 @@ class Insights(WatchingPart):
 
     def look(self) -> float | None:
         began = time.monotonic()
-        there = [item for item in self.region.store.all(INSTANCE) if item.get("PerformanceInsightsEnabled")]
+        there = [
+            item
+            for item in self.region.store.view(INSTANCE).values()
+            if item.get("PerformanceInsightsEnabled")
+        ]
         names = {item["DbiResourceId"] for item in there}
         for gone in self.samples.keys() - names:
             del self.samples[gone]

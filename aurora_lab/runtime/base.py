@@ -98,6 +98,9 @@ class Server(Protocol):
     def cpu_seconds(self) -> float:
         """Seconds of CPU that the server's processes have used since it started, including ended ones."""
 
+    def trace(self) -> object:
+        """A value that differs after a write or while a client is connected, without a query. None if there is none."""
+
     def limit(self, cpus: float, memory: int) -> bool:
         """Limit the server to so many CPUs and bytes of memory from now on; False if that is impossible."""
 

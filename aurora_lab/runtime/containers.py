@@ -441,6 +441,10 @@ class ContainerServer:
         used = self._figures().get("cpu_stats", {}).get("cpu_usage", {}).get("total_usage", 0)
         return int(used) / NANOSECONDS
 
+    def trace(self) -> object:
+        """None: to ask the engine would cost more than a query."""
+        return None
+
     def limit(self, cpus: float, memory: int) -> bool:
         with engine.answering():
             try:

@@ -101,6 +101,13 @@ class EmbeddedServer:
     def cpu_seconds(self) -> float:
         return processes.cpu_seconds(processes.worker_ids(self._main))
 
+    def trace(self) -> object:
+        """Its processes, whether it hangs, and when it has last written log."""
+        with contextlib.suppress(OSError), os.scandir(self.spec.data / "pg_wal") as files:
+            written = max((file.stat().st_mtime_ns for file in files), default=0)
+            return processes.worker_ids(self._main), processes.frozen(self._main), written
+        return None
+
     def limit(self, cpus: float, memory: int) -> bool:  # noqa: ARG002
         """Impossible: a process of this machine has no limits."""
         return False

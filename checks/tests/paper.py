@@ -94,7 +94,9 @@ class PaperPlane:
         self.passwords: dict[str, str] = {}
         self.exported: list[Path] = []
         self.topology: Sequence[TopologyRow] = ()
-        self.nodes = SimpleNamespace(stop=lambda: None, fault=lambda *_: None, undo=lambda *_: None)
+        self.nodes = SimpleNamespace(
+            stop=lambda: None, complete=lambda _pulse: True, fault=lambda *_: None, undo=lambda *_: None
+        )
         self.watch = SimpleNamespace(
             zones="",
             tend=lambda _seconds: (),
@@ -190,6 +192,8 @@ class PaperPlane:
         return Measurement(
             reads, 1000, self.lag_ms if reads else None, 0, 0 if brief else 1 << 20, stuck=server.stuck
         )
+
+    measure_quiet = measure
 
     def pulse(self) -> Pulse | None:
         """Nobody is heard: the volume is looked after each time."""

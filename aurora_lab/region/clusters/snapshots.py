@@ -11,6 +11,7 @@ from aurora_lab.cluster.archive import Archive, BackupError, copy_image
 from aurora_lab.cluster.types import ClusterError
 from aurora_lab.region.api.errors import no_answer
 from aurora_lab.region.clusters.documents import (
+    FIRST_SECONDS,
     earliest_moment,
     forget_backup,
     get_cluster,
@@ -20,6 +21,7 @@ from aurora_lab.region.clusters.documents import (
     require_available,
     snapshot_is_due,
 )
+from aurora_lab.region.clusters.worker import worker_of
 from aurora_lab.region.engines.known import ENGINES, engine_of
 from aurora_lab.region.records.tags import tags_of
 from aurora_lab.region.resources.documents import (
@@ -248,6 +250,8 @@ def _is_restored(region: RegionState, identifier: str) -> bool:
 # past the retention time  it is removed, and so is the old backup of a deleted cluster
 
 LOOK_SECONDS = 1.0
+QUIET_LOOK_SECONDS = 5.0
+"""The longest rest while no cluster is in use. A new one is seen by the time that its first snapshot is due."""
 
 
 class SnapshotKeeper(Keeper[ClusterSnapshot]):
@@ -271,13 +275,17 @@ class SnapshotKeeper(Keeper[ClusterSnapshot]):
 
     def look(self) -> float:
         """Continue all unfinished snapshots, and manage the automated ones."""
-        failed = self.go_on()
+        failed, in_use = self.go_on(), False
         for cluster in self.region.store.view(CLUSTER).values():
             if cluster["Status"] == "available" and cluster["_lab"]["writer"] is not None:
                 self._tend_automated(cluster)
+                in_use |= not worker_of(self.region, cluster).quiet.reached()
+            in_use |= cluster["Status"] == "creating"
         for retained in self.region.store.all(RETAINED_BACKUP):
             self._tend_retained(retained)
-        return RETRY_SECONDS if failed else LOOK_SECONDS
+        if failed or in_use:
+            return RETRY_SECONDS if failed else LOOK_SECONDS
+        return min(max(LOOK_SECONDS, self.region.clock.real(FIRST_SECONDS)), QUIET_LOOK_SECONDS)
 
     def wake_owner(self, snapshot: ClusterSnapshot) -> None:
         """Wake the cluster's worker, whose deletion may wait for this snapshot."""

@@ -57,7 +57,7 @@ from aurora_lab.region.resources.documents import (
 )
 from aurora_lab.region.state.clock import timestamp
 from aurora_lab.region.state.events import notify
-from aurora_lab.region.state.global_databases import as_instance, storage_server_of
+from aurora_lab.region.state.global_databases import as_instance, membership, storage_server_of
 from aurora_lab.region.state.keys import find_key, has_lost_key
 from aurora_lab.region.state.part import Part
 from aurora_lab.region.state.pauses import pause_state
@@ -198,13 +198,22 @@ class ClusterWorker(Worker[Cluster]):
         )
         return False
 
+    def may_be_quiet(self, charge: Cluster) -> bool:
+        """Not in a global database, nor with a serverless instance: their lag and capacity follow each second."""
+        instances = self.instances(charge)
+        waits = any(item["PendingModifiedValues"] for item in self.documents(charge))
+        special = waits or membership(charge) is not None or any(map(is_serverless, instances))
+        pulse = self.plane.pulse()
+        complete = pulse is not None and self.plane.nodes.complete(pulse)
+        return charge["Status"] == "available" and complete and not special
+
     def sample(self, charge: Cluster, instances: list[Instance]) -> None:
         """Record the metrics of all that was measured just now."""
         self.scaling.adjust(self.plane, charge, instances, self.writer(charge))
         self.meters.sample(charge, instances)
         if len(self.measurements) > 1:
             self.publish(charge)
-        self.volume.when_due()
+        self.volume.when_due(self.quiet.reached())
         self.injections.look()
 
     def publish(self, cluster: Cluster) -> None:
@@ -257,8 +266,8 @@ def worker_of(region: RegionState, cluster: Cluster) -> ClusterWorker:
 
 COUNT_SECONDS = 2.0
 """Real seconds between two counts of a volume's bytes."""
-AGAIN_SECONDS = 10.0
-"""Real seconds after which the volume is checked even if its writer reports nothing new."""
+AGAIN_SECONDS, QUIET_AGAIN_SECONDS = 10.0, 300.0
+"""Real seconds after which the volume is checked even if its writer reports nothing new, or its cluster is quiet."""
 REPAIR_LAB_SECONDS = 10.0
 """The time after which a destroyed storage node is rebuilt automatically (FACTS 2.3)."""
 
@@ -283,11 +292,12 @@ class VolumeCare:
 
     def __init__(self, worker: Owner) -> None:
         self._worker = worker
-        self._next_count = self._next_sample = self._again = 0.0
+        self._next_count = self._next_sample = 0.0
+        self._begun = -math.inf
         self._done: dict[str, Pulse | None] = {}
         """The writer's figures at the start of each step's last successful run."""
 
-    def when_due(self) -> None:
+    def when_due(self, quiet: bool = False) -> None:
         """Check the volume if its writer reports something new, or has not been heard."""
         worker = self._worker
         pulse, archive = worker.plane.pulse(), worker.plane.backup.archive
@@ -296,7 +306,7 @@ class VolumeCare:
             pulse is None
             or not settled
             or not worker.plane.nodes.complete(pulse)
-            or monotonic() > self._again
+            or monotonic() - self._begun > (QUIET_AGAIN_SECONDS if quiet else AGAIN_SECONDS)
         ):
             self.begin()
             return
@@ -312,7 +322,7 @@ class VolumeCare:
         """Start the upkeep of the storage nodes and of the backup, each in the background."""
         cluster = self._worker.current()
         if cluster is None or storage_server_of(cluster) is None:
-            self._again = monotonic() + AGAIN_SECONDS
+            self._begun = monotonic()
             for step, look in zip(BESIDE, (self._tend, self._tend_backup), strict=True):
                 self._worker.background.start(step, partial(self._do, step, look))
 

@@ -32,7 +32,7 @@ from aurora_lab.region.security_groups.rules import closed_instances
 from aurora_lab.region.state.pauses import pause_state
 from aurora_lab.region.state.region_state import RegionState, outages
 from aurora_lab.region.workers.troubles import problems
-from aurora_lab.region.workers.worker import worker_of_instance
+from aurora_lab.region.workers.worker import Workers, worker_of_instance
 from aurora_lab.runtime.base import RuntimeUnavailableError, ServerStartError, ToolError
 from aurora_lab.runtime.disk import complaint, is_full
 from aurora_lab.runtime.mysql.binaries import binaries_of, default_version
@@ -139,7 +139,11 @@ class LabApi:
             body = None
         if not isinstance(body, dict):
             raise LabError("The body must be a JSON object.")
-        return 200, actions[name](body)
+        try:
+            return 200, actions[name](body)
+        finally:
+            for each in region.regions.all():
+                each.part(Workers).stir()
 
     def _of(self, region: str) -> LabApi:
         found = self._elsewhere(region)

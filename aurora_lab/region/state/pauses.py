@@ -13,7 +13,7 @@ Times are in seconds since the epoch. The instance's status is `available` all t
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from time import monotonic
 
 from aurora_lab.region.resources.documents import CLUSTER, INSTANCE, Instance
@@ -46,6 +46,7 @@ class Sleepers:
         self._lock = threading.Lock()
         self._asked: set[str] = set()
         self._touched: dict[str, float] = {}
+        self._quiet: dict[str, str] = {}
 
     def replace(self, asleep: Mapping[str, str]) -> None:
         """Set the sleeping instances: by the identifier of each, the resource id of its cluster."""
@@ -57,14 +58,19 @@ class Sleepers:
         """Whether a client can connect to an instance now. If not, the instance is woken."""
         with self._lock:
             self._touched[instance] = monotonic()
-            cluster = self._asleep.get(instance)
-            if cluster is None:
-                return True
-            new = instance not in self._asked
-            self._asked.add(instance)
-        if new:
-            self._wake(cluster)
-        return False
+            cluster, to_wake = self._asleep.get(instance), self._quiet.pop(instance, None)
+            if cluster is not None and instance not in self._asked:
+                self._asked.add(instance)
+                to_wake = cluster
+        if to_wake is not None:
+            self._wake(to_wake)
+        return cluster is None
+
+    def wake_for(self, instances: Collection[str], cluster: str, since: float) -> bool:
+        """Wake a quiet cluster for the next client of these instances. False if one has come `since`."""
+        with self._lock:
+            self._quiet |= dict.fromkeys(instances, cluster)
+            return all(self._touched.get(instance, 0.0) < since for instance in instances)
 
     def asked(self, instance: str) -> bool:
         """Whether a client waits, or has waited, for a sleeping instance."""

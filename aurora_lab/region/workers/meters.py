@@ -67,7 +67,10 @@ class Meters:
 
     def due(self) -> bool:
         """Whether the next pass is to measure everything."""
-        return monotonic() >= self._next
+        return self.until_due() <= 0
+
+    def until_due(self) -> float:
+        return self._next - monotonic()
 
     def measured(self, resource: str, found: Measurement) -> Used:
         """Record a full measurement. Returns what the instance has used since the previous one."""

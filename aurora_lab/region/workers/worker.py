@@ -44,6 +44,8 @@ from aurora_lab.region.state.pauses import PAUSED, asleep, pause_state
 from aurora_lab.region.state.region_state import LOST, RegionState
 from aurora_lab.region.store import Change, Store
 from aurora_lab.region.workers.meters import SAMPLE_LAB_SECONDS, Meters, Used
+from aurora_lab.region.workers.quiet import LONGEST_SECONDS as LONGEST_QUIET
+from aurora_lab.region.workers.quiet import SHORTEST_SECONDS, Quiet
 from aurora_lab.region.workers.troubles import BESIDE, Troubles, problem
 
 # Steps that a worker runs beside its main ones: a base backup, for example, must not delay a failover.
@@ -109,7 +111,7 @@ class Background:
 #
 #     a cluster or instance    is checked again
 #     in transition            each second; the same if a step fails, and for members of a global database
-#     with a running server    each second: it is measured
+#     with a running server    each second: it is measured; less often while it is quiet (`quiet.py`)
 #     paused                   once in a lab minute: its metrics continue, at 0
 #     stopped                  when it starts by itself
 #     without its KMS key      when it can no longer be brought back
@@ -223,6 +225,9 @@ class Worker(threading.Thread, ABC, Generic[Charge]):
         self._wake = threading.Event()
         self._finishing = self._rests = False
         self._watched: set[str] = set()
+        self.quiet = Quiet()
+        self._rested = False
+        """Whether a quiet rest came after the last measurement."""
         self.troubles = Troubles(self)
         self.background = Background(self._step_done, self.troubles)
 
@@ -252,6 +257,10 @@ class Worker(threading.Thread, ABC, Generic[Charge]):
         """Whether an instance that answers may serve clients."""
         return True
 
+    def may_be_quiet(self, _charge: Charge) -> bool:
+        """Whether the documents allow for fewer measurements while nothing happens."""
+        return False
+
     @abstractmethod
     def sample(self, charge: Charge, instances: list[Instance]) -> None:
         """Record the metrics of all that was measured just now."""
@@ -277,6 +286,7 @@ class Worker(threading.Thread, ABC, Generic[Charge]):
         self._silent_since.clear()
 
     def wake(self) -> None:
+        self.quiet.stir()
         self._wake.set()
 
     def wake_if_resting(self) -> None:
@@ -284,6 +294,7 @@ class Worker(threading.Thread, ABC, Generic[Charge]):
 
         It isn't woken sooner, since whoever changed the documents may have more to write.
         """
+        self.quiet.stir()
         if self._rests:
             self.wake()
 
@@ -358,8 +369,22 @@ class Worker(threading.Thread, ABC, Generic[Charge]):
             rest = seconds_of_rest(self.region, documents, self.until_prune)
             if rest:
                 return None if rest == math.inf else rest
+            if charge is not None and (rest := self._quiet_rest(charge)):
+                self.plane.close()
+                self._rested = True
+                return rest
         self._rests = False
         return max(0.01, self._next_measurement - monotonic())
+
+    def _quiet_rest(self, charge: Charge) -> float:
+        """The seconds until a quiet cluster's next measurement; 0 if it isn't quiet."""
+        rest = min(self.meters.until_due(), LONGEST_QUIET)
+        if rest < SHORTEST_SECONDS or not self.quiet.reached() or not self.may_be_quiet(charge):
+            return 0.0
+        if not self.region.sleepers.wake_for(self.names().values(), self.resource_id, self.quiet.since):
+            self.quiet.stir()
+            return 0.0
+        return rest
 
     def _step_done(self, key: str) -> None:
         """A background step is done. Mostly another step follows, but not after each check of the volume."""
@@ -416,12 +441,14 @@ class Worker(threading.Thread, ABC, Generic[Charge]):
 
     def measure_when_due(self) -> None:
         """Measure all available instances once a second; those that do not answer leave the endpoints."""
-        if monotonic() < self._next_measurement:
+        began = monotonic()
+        if began < self._next_measurement:
             return
         charge = self.current()
         self._measured = self.documents(charge) if charge else []
         servers = self.servers(charge) if charge else []
-        thorough = self.meters.due()
+        thorough, quiet, calm = self.meters.due(), self._rested and self.quiet.reached(), 0
+        self._rested = False
         for server in servers:
             resource = server["DbiResourceId"]
             if server["DBInstanceStatus"] != "available" or asleep(server):
@@ -430,7 +457,11 @@ class Worker(threading.Thread, ABC, Generic[Charge]):
                 continue
             fully = thorough or is_serverless(server)
             try:
-                found = self.plane.measure(resource, brief=not fully)
+                found = (
+                    self.plane.measure_quiet(resource)
+                    if quiet
+                    else self.plane.measure(resource, brief=not fully)
+                )
                 if fully:
                     self.measured(server, found, self.meters.measured(resource, found))
                 # Without the values that aren't measured each time: they would come and go in what is shown.
@@ -441,6 +472,8 @@ class Worker(threading.Thread, ABC, Generic[Charge]):
             else:
                 self._silent_since.pop(resource, None)
                 self.set_serving(resource, self.is_current(server, found))
+                calm += found.calm
+        self.quiet.measured(began, self.plane.pulse(), calm=calm == len(servers), counted=thorough)
         if charge is not None:
             self.sample(charge, servers)
         self._next_measurement = monotonic() + MEASURE_SECONDS
@@ -483,6 +516,11 @@ class Workers:
     def wake(self) -> None:
         for worker in self.all():
             worker.wake()
+
+    def stir(self) -> None:
+        """Have the workers look at their servers: something may have been done to them."""
+        for worker in self.all():
+            worker.wake_if_resting()
 
     def forget(self, resource_id: str) -> None:
         """Drop the worker of a deleted cluster."""

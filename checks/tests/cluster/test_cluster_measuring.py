@@ -5,9 +5,11 @@ from __future__ import annotations
 from dataclasses import replace
 from time import monotonic
 
+import psutil
 import pytest
 
 from aurora_lab.cluster.types import ClusterError, NotReachableError
+from aurora_lab.runtime.processes import command_line
 from small_cluster import DATABASE, MASTER, SmallCluster, on_each_runtime, shared_on_each_runtime, until
 
 
@@ -138,3 +140,35 @@ def test_a_new_plane_takes_over_what_runs(cluster: SmallCluster) -> None:
 def test_an_error_of_the_server_is_one_sentence(shared: SmallCluster) -> None:
     with pytest.raises(ClusterError, match='role "nobody_there" does not exist'):
         shared.plane.set_password(shared.one.resource_id, "nobody_there", "x" * 12)
+
+
+def test_a_quiet_server_is_asked_only_after_something_has_happened(cluster: SmallCluster) -> None:
+    cluster.start()
+    plane, writer = cluster.plane, cluster.one.resource_id
+
+    def unasked() -> bool:
+        plane.close()
+        plane.measure_quiet(writer)
+        return not plane.servers.sessions._kept
+
+    def rests() -> None:
+        """Its last session has to end, and a worker of autovacuum may come by."""
+        plane.close()
+        until(lambda: len(ours()) == 0, "the region's sessions have ended")
+        plane.measure_quiet(writer)
+        plane.close()
+        until(lambda: len(ours()) == 0, "the region's sessions have ended")
+
+    def ours() -> list[psutil.Process]:
+        children = psutil.Process(plane.server(writer).pid).children()
+        return [each for each in children if "rdsadmin rdsadmin" in " ".join(command_line(each))]
+
+    until(lambda: rests() or unasked(), "it is measured without a session")
+    before = plane.pulse()
+    until(lambda: rests() or (unasked() and plane.pulse().at > before.at), "the backup's time goes on")
+    with cluster.connect(cluster.one):
+        assert plane.measure_quiet(writer).connections == 1
+    until(lambda: rests() or unasked(), "it is measured without a session again")
+    lsn = plane.measure_quiet(writer).lsn
+    cluster.ask(cluster.one, "CREATE TABLE t AS SELECT 1")
+    assert plane.measure_quiet(writer).lsn > lsn

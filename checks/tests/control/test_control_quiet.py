@@ -1,0 +1,102 @@
+"""A cluster that nobody uses is measured seldom, and at once when somebody comes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+from time import monotonic
+from typing import Any
+
+import pytest
+
+from aurora_lab.cluster.plane import Pulse
+from aurora_lab.region.clusters.worker import ClusterWorker
+from aurora_lab.region.workers import quiet
+from aurora_lab.region.workers import worker as workers
+from aurora_lab.region.workers.meters import Meters
+from aurora_lab.region.workers.quiet import Quiet
+from paper import PaperPlane, PaperRegion
+from waiting import eventually
+
+HOUR = 3600.0
+STILL = Pulse(1000, "", 0.0)
+
+
+class Watched:
+    """A cluster whose quiet rests last an hour, so that only something else can end them."""
+
+    def __init__(self, region: PaperRegion) -> None:
+        self.region = region
+        self.rests = self.passes = 0
+
+    def goes_on(self) -> None:
+        enough = self.passes + 20
+        eventually(lambda: self.passes >= enough, "it is measured again and again")
+
+
+@pytest.fixture
+def watched(region: PaperRegion, monkeypatch: pytest.MonkeyPatch) -> Watched:
+    found, rest = Watched(region), ClusterWorker._quiet_rest
+
+    def counted(worker: ClusterWorker, charge: Any) -> float:
+        seconds = rest(worker, charge)
+        found.passes += 1
+        found.rests += bool(seconds)
+        return seconds
+
+    monkeypatch.setattr(ClusterWorker, "_quiet_rest", counted)
+    monkeypatch.setattr(PaperPlane, "pulse", lambda _plane: STILL)
+    monkeypatch.setattr(Meters, "due", lambda _meters: True)
+    monkeypatch.setattr(Meters, "until_due", lambda _meters: HOUR)
+    monkeypatch.setattr(quiet, "STILL_SECONDS", 0.0)
+    monkeypatch.setattr("aurora_lab.region.clusters.worker.COUNT_SECONDS", 0.0)
+    monkeypatch.setattr(workers, "LONGEST_QUIET", HOUR)
+    monkeypatch.setattr(workers, "MEASURE_SECONDS", 0.01)
+    return found
+
+
+@pytest.mark.parametrize(
+    "comes",
+    [
+        lambda region: region.sleepers.ready("shop-1"),
+        lambda region: region.workers.stir(),
+        lambda region: region.rds("ModifyDBCluster", DBClusterIdentifier="shop", DeletionProtection=True),
+    ],
+    ids=["a client", "the lab's interface", "a request"],
+)
+def test_a_quiet_cluster_is_measured_when_somebody_comes(
+    watched: Watched, comes: Callable[[PaperRegion], object]
+) -> None:
+    watched.region.cluster("shop")
+    for _ in range(3):
+        before = watched.rests
+        watched.region.workers.wake()
+        eventually(lambda: watched.rests > before, "it is quiet")  # noqa: B023
+        before = watched.passes
+        comes(watched.region)
+        eventually(lambda: watched.passes > before, "it is measured")  # noqa: B023
+        watched.region.rds("ModifyDBCluster", DBClusterIdentifier="shop", DeletionProtection=False)
+
+
+@pytest.mark.parametrize("shows", [{"connections": 1}, {"lag_ms": 5.0}], ids=["a client", "lag"])
+def test_a_cluster_in_use_is_never_quiet(
+    watched: Watched, monkeypatch: pytest.MonkeyPatch, shows: dict[str, Any]
+) -> None:
+    measure = PaperPlane.measure
+    monkeypatch.setattr(PaperPlane, "measure", lambda *a, **k: replace(measure(*a, **k), **shows))
+    watched.region.cluster("shop")
+    watched.goes_on()
+    assert not watched.rests
+
+
+def test_clients_have_to_be_counted_after_the_last_write(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(quiet, "STILL_SECONDS", 0.0)
+    found = Quiet()
+    for pulse in (STILL, replace(STILL, lsn=2000)):
+        found.measured(monotonic(), pulse, calm=True, counted=True)
+        found.measured(monotonic(), pulse, calm=True, counted=False)
+        assert not found.reached()
+        while monotonic() <= found.since:  # a clock that ticks slowly
+            pass
+        found.measured(monotonic(), pulse, calm=True, counted=True)
+        assert found.reached()
