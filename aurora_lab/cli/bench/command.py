@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Sequence
+from typing import Any
 
 import click
 from rich.console import Console
@@ -105,7 +106,15 @@ def _ready(bench: Bench) -> list[Row]:
     again = bench.start_again()
     return [
         Row("region ready, first start (makes its template)", first, "s", floor, "idle Python HTTP server"),
-        Row("region ready, started again", again, "s", floor, "idle Python HTTP server"),
+        Row(
+            "region ready, started again",
+            again,
+            "s",
+            floor,
+            "idle Python HTTP server",
+            "at most 0.5 s",
+            again <= 0.5,
+        ),
     ]
 
 
@@ -171,25 +180,27 @@ def _volume(bench: Bench) -> list[Row]:
 
 def _memory(bench: Bench) -> list[Row]:
     """The class matters: the 1,802 connection slots of a db.r6g.large take 15 MiB for each server."""
-    what = "memory of an idle region, three instances (PSS)"
-    small = bench.memory("db.t4g.medium") / MEBIBYTE
-    large = bench.memory("db.r6g.large") / MEBIBYTE
-    return [
-        Row(f"{what}, db.t4g.medium", small, "MiB", None, "", "at most 150 MiB", small <= 150),
-        Row(f"{what}, db.r6g.large", large, "MiB"),
-    ]
+    what = "memory of a region with three instances (PSS)"
+    rows = []
+    for size, promised in (("db.t4g.medium", True), ("db.r6g.large", False)):
+        used, quiet = (found / MEBIBYTE for found in bench.memory(size))
+        promise: Any = ("at most 120 MiB", quiet <= 120) if promised else ()
+        rows += [
+            Row(f"{what}, {size}", used, "MiB"),
+            Row("the same when nobody looks", quiet, "MiB", used, "just after work", *promise),
+        ]
+    return rows
 
 
 def _idle(bench: Bench) -> list[Row]:
     """AWS allows 40 clusters. The region's work should depend on changes, not on the number of clusters."""
-    few, few_status = bench.idle(4)
-    many, many_status = bench.idle(40)
-    what, floor = "processor of an idle region, 40 clusters", "4 clusters"
+    few, one, few_status = bench.idle(4, running=1)
+    many, ten, status = bench.idle(40, running=10)
+    what, floor = "processor of an idle region, 40 clusters of which ten run", "4 clusters, one runs"
     return [
-        Row(what, 100 * many, "%", 100 * few, floor, "at most 4 %", many <= 0.04),
-        Row(
-            "`status`, 40 clusters", many_status, "s", few_status, floor, "at most 0.5 s", many_status <= 0.5
-        ),
+        Row(what, 100 * many, "%", 100 * few, floor, "at most 2 %", many <= 0.02),
+        Row("the same, their servers (autovacuum every 5 s, as on Aurora)", 100 * ten, "%", 100 * one, floor),
+        Row("`status`, the same 40 clusters", status, "s", few_status, floor, "at most 0.5 s", status <= 0.5),
     ]
 
 

@@ -21,9 +21,10 @@ from rich.console import Console
 from rich.text import Text
 
 from aurora_lab.programs.cluster import CLASS, Login, ProgramCluster
-from aurora_lab.programs.own_region import aws
+from aurora_lab.programs.own_region import aws, info_of
 from aurora_lab.region.home import Home
 from aurora_lab.region.outside import client
+from aurora_lab.runtime import processes
 from aurora_lab.runtime.patience import until
 
 USER, PASSWORD = "bench", "bench-mark-1"
@@ -31,7 +32,9 @@ DEADLINE_SECONDS = 60.0
 ROUNDS = 3
 REST_SECONDS = 4.0
 """A pause before each new cluster, as learners have it: an idle region prepares for the next one."""
-IDLE_SECONDS = 20.0
+QUIET_SECONDS = 45.0
+"""Until a new cluster is quiet: PostgreSQL writes some log of its own in its first half minute."""
+IDLE_SECONDS = 30.0
 CHECKS = 15
 
 
@@ -121,30 +124,47 @@ class Bench:
         client.ask(self.home, "scale", {"scale": 10})
         return median(took)
 
-    def memory(self, size: str) -> int:
-        """Bytes (PSS) of the region's process and three servers of a class, a few seconds after the last work."""
+    def memory(self, size: str) -> tuple[int, int]:
+        """Bytes (PSS) of the region and three servers of a class: just after work, and when nobody looks.
+
+        Storage nodes are measured with the volume.
+        """
         with self.for_now(3, size):
             time.sleep(3.0)
             status = client.status(self.home)
+            time.sleep(QUIET_SECONDS)
+            quiet = median([self._memory_after(1.0) for _ in range(ROUNDS)])  # autovacuum comes and goes
         servers = sum(item["memory_bytes"] for cluster in status["clusters"] for item in cluster["instances"])
-        return int(status["memory_bytes"] + servers)
+        return int(status["memory_bytes"] + servers), int(quiet)
 
-    def idle(self, clusters: int) -> tuple[float, float]:
-        """An idle region's share of a processor, and the seconds of a `status`, with this many clusters in all."""
-        more = [self.new() for _ in range(clusters - len(client.status(self.home)["clusters"]))]
-        for each in more:
-            each.create(0)
+    def _memory_after(self, seconds: float) -> int:
+        time.sleep(seconds)
+        family = processes.family(psutil.Process(info_of(self.home).pid))
+        return processes.memory(
+            each.pid for each in family if processes.folder_argument(processes.command_line(each)) is None
+        )
+
+    def idle(self, clusters: int, running: int) -> tuple[float, float, float]:
+        """With this many clusters in all, of which some have an instance: the shares of a processor that the region
+        and all of its servers take, and the seconds of a `status`.
+        """
+        there = client.status(self.home)["clusters"]
+        more = [self.new() for _ in range(clusters - len(there))]
+        for number, each in enumerate(more, sum(bool(cluster["instances"]) for cluster in there)):
+            each.create(int(number < running))
         for each in more:
             each.wait()
-        info = self.home.info()
-        assert info is not None
-        region = psutil.Process(info.pid)
-        time.sleep(REST_SECONDS)
-        before = region.cpu_times()
+        region = psutil.Process(info_of(self.home).pid)
+
+        def used() -> tuple[float, float]:
+            servers = processes.cpu_seconds(each.pid for each in region.children(recursive=True))
+            return sum(region.cpu_times()[:2]), servers
+
+        time.sleep(QUIET_SECONDS)
+        before = used()
         time.sleep(IDLE_SECONDS)
-        after = region.cpu_times()
-        share = (after.user + after.system - before.user - before.system) / IDLE_SECONDS
-        return share, median([seconds_of(lambda: client.status(self.home)) for _ in range(ROUNDS)])
+        own, servers = ((now - then) / IDLE_SECONDS for now, then in zip(used(), before, strict=True))
+        return own, servers, median([seconds_of(lambda: client.status(self.home)) for _ in range(ROUNDS)])
 
     def check_in_notebook(self) -> tuple[float, float]:
         """Seconds for an empty cell and for a cell with a check, in a kernel that has run both before."""
