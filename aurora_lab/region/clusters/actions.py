@@ -39,11 +39,14 @@ from aurora_lab.region.clusters.worker import worker_of
 from aurora_lab.region.engines.engine import Engine
 from aurora_lab.region.engines.known import engine_of
 from aurora_lab.region.managed_passwords import ManagedPasswords, change_management, new_secret
+from aurora_lab.region.parameters.effects import group_values
+from aurora_lab.region.parameters.groups import LOWER_CASE, check_case_stays
 from aurora_lab.region.records.engines import check_engine_version
 from aurora_lab.region.records.subnets import subnet_group
 from aurora_lab.region.records.tags import tags_at_creation
 from aurora_lab.region.resources.documents import (
     CLUSTER,
+    CLUSTER_PARAMETERS,
     CUSTOM_ENDPOINT,
     INSTANCE,
     Cluster,
@@ -346,7 +349,11 @@ def change(region: RegionState, cluster: Cluster, asked: dict[str, Any]) -> None
     check_network(region, cluster["DBSubnetGroup"], asked.get("NetworkType"))
     rules.check_option_group(asked.get("OptionGroupName"), default_option_group(version))
     if (group := asked.get("DBClusterParameterGroupName")) is not None:
-        cluster["DBClusterParameterGroup"] = parameter_group(region, group, family(version))
+        group = parameter_group(region, group, family(version))
+        if group != cluster["DBClusterParameterGroup"]:
+            wanted = group_values(region.store, CLUSTER_PARAMETERS, group, None)
+            check_case_stays(region, cluster, wanted.get(LOWER_CASE))
+        cluster["DBClusterParameterGroup"] = group
     engine_of(version).check(asked)
     change_window(cluster, asked.get("BacktrackWindow"))
     cluster.update(picked(asked, RECORDED))

@@ -21,8 +21,10 @@ from aurora_lab.region.resources.documents import (
     CLUSTER_PARAMETERS,
     INSTANCE,
     INSTANCE_PARAMETERS,
+    Cluster,
     ParameterGroup,
     changes_of,
+    members_of,
 )
 from aurora_lab.region.resources.shapes import Tag
 from aurora_lab.region.state.common import (
@@ -44,6 +46,7 @@ KEPT_CHANGES = 20
 DEFAULT = "default."
 """The prefix of default groups' names."""
 SOURCES = ("user", "system", "engine-default")
+LOWER_CASE = "lower_case_table_names"
 
 
 @dataclass(frozen=True, slots=True)
@@ -295,6 +298,17 @@ def _check_protocols(values: Mapping[str, str]) -> None:
         )
 
 
+def check_case_stays(region: RegionState, cluster: Cluster, wanted: str | None) -> None:
+    """MySQL settles `lower_case_table_names` at its first start. Raises InvalidParameterCombination."""
+    name, group = cluster["DBClusterIdentifier"], cluster["DBClusterParameterGroup"]
+    has = group_values(region.store, CLUSTER_PARAMETERS, group, None).get(LOWER_CASE, "0")
+    if (wanted or "0") != has and members_of(region.store, name):
+        raise bad_combination(
+            f"The parameter value for {LOWER_CASE} can't be changed for the DB cluster {name}, which has {has}. "
+            "Set it in the group of a new cluster, before you create its first instance."
+        )
+
+
 def _method(item: Mapping[str, Any]) -> str:
     if item.get("ApplyMethod") is None:
         raise bad_value(f"The parameter ApplyMethod of {item['ParameterName']} must be provided.")
@@ -306,6 +320,10 @@ def _change(
 ) -> Document:
     with region.store.transaction():
         document = find_own_group(region, kind, name)
+        if LOWER_CASE in wanted:
+            for cluster in region.store.all(CLUSTER):
+                if cluster["DBClusterParameterGroup"] == kind.name(document):
+                    check_case_stays(region, cluster, wanted[LOWER_CASE][0])
         for parameter, (value, method) in wanted.items():
             change = {"value": value, "method": method, "at": region.now()}
             before = document["_lab"]["changes"].pop(parameter, [])

@@ -186,3 +186,28 @@ def test_a_snapshot_is_restored_with_its_own_engine(region: PaperRegion) -> None
     found = region.rds("RestoreDBClusterFromSnapshot", **asked, **MYSQL, BacktrackWindow=60)["DBCluster"]
     assert (found["Engine"], found["EngineVersion"], found["Port"]) == ("aurora-mysql", DEFAULT, port)
     assert found["BacktrackWindow"] == 60
+
+
+def test_lower_case_table_names_stays_once_there_is_an_instance(region: PaperRegion) -> None:
+    group = {"DBClusterParameterGroupName": "mine"}
+    region.rds(
+        "CreateDBClusterParameterGroup", **group, DBParameterGroupFamily="aurora-mysql8.4", Description="x"
+    )
+
+    def setting(value: str) -> dict[str, Any]:
+        change = {"ParameterName": "lower_case_table_names", "ParameterValue": value}
+        return {**group, "Parameters": [{**change, "ApplyMethod": "pending-reboot"}]}
+
+    create(region, "empty", **group)
+    region.rds("ModifyDBClusterParameterGroup", **setting("1"))
+    with_writer(region, **group)
+    region.rds("ModifyDBClusterParameterGroup", **setting("1"))
+    another = {"DBClusterIdentifier": "shop", "DBClusterParameterGroupName": "default.aurora-mysql8.4"}
+    for action, asked in (
+        ("ModifyDBClusterParameterGroup", setting("0")),
+        ("ResetDBClusterParameterGroup", {**group, "ResetAllParameters": True}),
+        ("ModifyDBCluster", another),
+    ):
+        code, message = region.rds.refused(action, **asked)
+        assert code == COMBINATION
+        assert "lower_case_table_names can't be changed for the DB cluster shop" in message
