@@ -30,6 +30,7 @@ from aurora_lab.cluster.types import (
 from aurora_lab.region.home import Home
 from aurora_lab.region.rds.provider import RdsProvider
 from aurora_lab.region.region import Region
+from aurora_lab.region.state.part import Watcher
 from operations import Operations
 from waiting import eventually
 
@@ -274,6 +275,13 @@ class PaperRegion(Region):
 
     def plane(self, resource_id: str) -> PaperPlane:  # type: ignore[override]
         return self.planes.setdefault(resource_id, PaperPlane())
+
+    def stand_still(self) -> None:
+        """From now on only calls change documents. After `halt` alone, automated snapshots are still taken."""
+        for part in self.parts:
+            if isinstance(part, Watcher):
+                part.finish()
+        self.halt()
 
     def plane_of_cluster(self, name: str) -> PaperPlane:
         return self.planes[self.described(name)["DbClusterResourceId"]]

@@ -188,7 +188,7 @@ def region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[PaperRegion]:
             }
 
         eventually(at_rest, "the snapshot and the branch are there")
-        found.halt()
+        found.stand_still()
         yield found
 
 
