@@ -18,8 +18,10 @@ from pathlib import Path
 
 import psutil
 import pytest
+from click.testing import CliRunner
 from playwright.sync_api import expect
 
+from aurora_lab.cli.main import main
 from aurora_lab.course import notebooks
 from aurora_lab.course.authoring.handout import hand_out
 from aurora_lab.course.own_words import key_of, numbered, write_own
@@ -203,11 +205,14 @@ rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="{name}")"""
         (["new.ipynb"], "new.ipynb is not the notebook of a lesson"),
     ],
 )
-def test_what_cannot_be_tried_is_one_sentence(learner: Learner, words: list[str], says: str) -> None:
+def test_what_cannot_be_tried_is_one_sentence(
+    learner: Learner, words: list[str], says: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     (learner.folder / "cut.ipynb").write_text('{"cells": [')
     (learner.folder / "new.ipynb").write_text(notebooks.dumps(notebooks.new()))
-    done = learner.asks(*words)
-    assert (done.returncode, done.stdout, done.stderr.count("\n")) == (1, "", 1)
+    monkeypatch.chdir(learner.folder)
+    done = CliRunner().invoke(main, ["points", *words], env=learner.environment, catch_exceptions=False)
+    assert (done.exit_code, done.stdout, done.stderr.count("\n")) == (1, "", 1)
     assert says in done.stderr
 
 
