@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import signal
 import sys
@@ -37,8 +38,12 @@ settings.load_profile("busy machine")
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     """How `.ci/run` takes turns."""
-    parser.getgroup("general").addoption(
+    group = parser.getgroup("general")
+    group.addoption(
         "--share", metavar="K/N", help="run one of N shares of the chosen tests; together they are all"
+    )
+    group.addoption(
+        "--and-share", metavar="K/N", help="also run one of N shares of the tests that are left to CI"
     )
 
 
@@ -81,14 +86,23 @@ def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> side_by_side
     return side_by_side.SideBySide(config, log)
 
 
-@pytest.hookimpl(tryfirst=True)
-def pytest_collection(session: pytest.Session) -> None:
-    """One of several processes that run all tests reads other files first than the others."""
+@pytest.hookimpl(wrapper=True)
+def pytest_collection(session: pytest.Session) -> Generator[None, object, object]:
+    """One of several processes that run all tests reads other files first than the others.
+
+    Modules and tests stay to the end, so the garbage collector need not go through them again and again.
+    """
+    gc.disable()
     config = session.config
     worker = getattr(config, "workerinput", None)
     if worker and config.args_source is pytest.Config.ArgsSource.TESTPATHS:
         files = sorted(Path(__file__).parent.glob("*/test_*.py"))
         first_imports.import_own(files, int(worker["workerid"].removeprefix("gw")), worker["workercount"])
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
 
 
 @pytest.hookimpl(wrapper=True)
@@ -98,14 +112,16 @@ def pytest_collection_modifyitems(
     """Marks before pytest looks at them; the order after pytest-randomly has shuffled it."""
     left_out.mark_containers(items)
     yield
-    left_out.leave_out(config, items)
-    share = config.getoption("--share")
+    share, and_share = config.getoption("--share"), config.getoption("--and-share")
     # Of a share's failed tests, all are in that share; dealt anew, they would be in another one.
-    if share and not config.getoption("lf"):
-        try:
+    if config.getoption("lf"):
+        share, and_share = None, and_share and "1/1"
+    try:
+        left_out.leave_out(config, items, and_share)
+        if share:
             config.hook.pytest_deselected(items=shares.deal(items, share))
-        except shares.NoShareError as error:
-            raise pytest.UsageError(str(error)) from error
+    except shares.NoShareError as error:
+        raise pytest.UsageError(str(error)) from error
     side_by_side.longest_first(items)
 
 
@@ -119,6 +135,7 @@ def pytest_sessionfinish(session: pytest.Session) -> None:
 def pytest_unconfigure() -> None:
     """What regions had in common goes after the last of them."""
     remove_template()
+    gc.unfreeze()  # otherwise Python, as it ends, warns of sockets that libraries' modules hold
 
 
 def pytest_testnodedown(node: Any) -> None:

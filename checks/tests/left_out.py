@@ -11,6 +11,7 @@ from collections import Counter
 import pytest
 
 from changes import changed_below
+from shares import deal
 
 LEFT_OUT = pytest.StashKey[Counter[str]]()
 OUTPUT = "left out"
@@ -29,22 +30,18 @@ def mark_containers(items: list[pytest.Item]) -> None:
             item.add_marker(pytest.mark.ci("the same on containers"))
 
 
-def leave_out(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Take the tests with the mark `ci` out of `items`, and note what they prove."""
+def leave_out(config: pytest.Config, items: list[pytest.Item], but_share: str | None = None) -> None:
+    """Take the tests with the mark `ci` out of `items`, but for one share of them, and note what they prove."""
     config.stash[LEFT_OUT] = found = Counter[str]()
     if not left_to_ci(config):
         return
-    kept, left = [], []
-    for item in items:
-        mark = item.get_closest_marker("ci")
-        if mark is None or _is_worked_on(mark):
-            kept.append(item)
-        else:
-            left.append(item)
-            found[str(mark.args[0])] += 1
+    marks = {item: mark for item in items if (mark := item.get_closest_marker("ci"))}
+    others = deal(list(marks), but_share) if but_share else marks
+    left = {item for item in others if not _is_worked_on(marks[item])}
     if left:
-        config.hook.pytest_deselected(items=left)
-        items[:] = kept
+        found.update(str(marks[item].args[0]) for item in left)
+        config.hook.pytest_deselected(items=list(left))
+        items[:] = [item for item in items if item not in left]
 
 
 def _is_worked_on(mark: pytest.Mark) -> bool:

@@ -1,7 +1,7 @@
 """A share of the tests, as `--share=2/4`: what is too much for each run of CI is proved by several runs in turn.
 
-pytest-split would divide by time alone: in ten groups, 14 of 53 files and each lesson's run would be made ready twice
-or more often (`--collect-only -m ci --splits 10`).
+pytest-split would divide by time alone, which has to be measured first, and several shares would each make the same
+lesson's run ready. Here the tests are dealt like cards, so that each share gets as many of each kind and of each file.
 """
 
 from __future__ import annotations
@@ -31,16 +31,21 @@ def parsed(text: str) -> tuple[int, int]:
 
 
 def hand(item: pytest.Item) -> tuple[str, str]:
-    """What a test stays together with."""
+    """What a test stays together with: the kind of what it shares with others, and the name of them all."""
     runs = [name for name in RUNS if name in getattr(item, "fixturenames", ())]
-    return unit(item.nodeid), runs[0] if runs else ""
+    if runs:
+        return runs[0], unit(item.nodeid)
+    fixtures = item._fixtureinfo.name2fixturedefs.values()  # type: ignore[attr-defined]
+    if any(overriding[-1].scope == "module" for overriding in fixtures):
+        return "a fixture of its file", unit(item.nodeid)
+    return "nothing", item.nodeid
 
 
 def deal(items: list[pytest.Item], share: str) -> list[pytest.Item]:
     """Leave one share in `items`, and return the others. All shares together are all tests. Raises NoShareError."""
     number, shares = parsed(share)
-    # By what they run first: a share with several whole lessons would take twice as long as the others.
-    hands = sorted({hand(item) for item in items}, key=lambda found: (found[1], found[0]))
+    # Neighbors in this order take about as long as each other, and go to different shares.
+    hands = sorted({hand(item) for item in items})
     places = {name: place for place, name in enumerate(hands)}
     others = [item for item in items if places[hand(item)] % shares != number - 1]
     items[:] = [item for item in items if places[hand(item)] % shares == number - 1]

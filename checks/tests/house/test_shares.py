@@ -10,8 +10,9 @@ import pytest
 from shares import NoShareError, deal, parsed
 
 
-def item(nodeid: str, *fixtures: str) -> Any:
-    return SimpleNamespace(nodeid=nodeid, fixturenames=fixtures)
+def item(nodeid: str, fixture: str, scope: str = "session") -> Any:
+    known = SimpleNamespace(name2fixturedefs={fixture: [SimpleNamespace(scope=scope)]})
+    return SimpleNamespace(nodeid=nodeid, fixturenames=[fixture], _fixtureinfo=known)
 
 
 LESSONS = "checks/tests/course/test_lessons.py"
@@ -19,7 +20,8 @@ ITEMS = [
     *(item(f"{LESSONS}::test_the_solution_passes[{n:02}-{n:02}.1]", "proof") for n in range(14)),
     *(item(f"{LESSONS}::test_a_wrong_answer_fails[{n:02}-{n:02}.1]", "proof") for n in range(14)),
     *(item(f"{LESSONS}::test_on_containers[{n:02}]", "on_containers") for n in range(14)),
-    *(item(f"checks/tests/region/test_{name}.py::test_{n}") for name in "abcdef" for n in range(3)),
+    *(item(f"region/test_{name}.py::test_{n}", "shop", "module") for name in "abcdef" for n in range(3)),
+    *(item(f"programs/test_long.py::test_{n}", "tmp_path", "function") for n in range(8)),
 ]
 
 
@@ -34,7 +36,7 @@ def test_together_they_are_all_and_nothing_is_run_twice() -> None:
     assert all(share for share in shares)
 
 
-def test_a_notebooks_run_and_a_files_tests_are_in_one_share() -> None:
+def test_tests_that_share_a_notebooks_run_or_a_files_fixture_are_in_one_share() -> None:
     mine = list(ITEMS)
     deal(mine, "2/4")
     kept = {each.nodeid for each in mine}
@@ -44,6 +46,13 @@ def test_a_notebooks_run_and_a_files_tests_are_in_one_share() -> None:
     for name in "abcdef":
         about = [each.nodeid for each in ITEMS if f"test_{name}.py" in each.nodeid]
         assert len(kept.intersection(about)) in (0, 3)
+
+
+@pytest.mark.parametrize("number", range(1, 5))
+def test_tests_that_share_nothing_are_spread_evenly(number: int) -> None:
+    mine = list(ITEMS)
+    deal(mine, f"{number}/4")
+    assert sum("test_long.py" in each.nodeid for each in mine) == 2
 
 
 @pytest.mark.parametrize("text", ["", "2", "0/4", "5/4", "1/0", "a/b", "1/2/3"])
