@@ -10,6 +10,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
+import further
 from aurora_lab.cluster.configuration import conninfo, passfile, quote, restore_command
 from aurora_lab.cluster.parameters import accepted
 from aurora_lab.cluster.types import InstanceSpec, ParameterError
@@ -126,6 +127,7 @@ def test_no_parameter_undoes_what_the_cluster_needs(cluster: SmallCluster) -> No
     cluster.ask(cluster.one, "CREATE TABLE written (i int)")
 
 
+@further.servers
 def test_renaming_an_instance_shows_at_once(cluster: SmallCluster) -> None:
     cluster.start(readers=1)
     cluster.plane.apply(replace(cluster.two, identifier="renamed"))
@@ -133,6 +135,7 @@ def test_renaming_an_instance_shows_at_once(cluster: SmallCluster) -> None:
     assert cluster.value(cluster.one, "SELECT aurora_db_instance_identifier()") == "one"
 
 
+@further.servers
 def test_readers_are_raised_before_the_writer(cluster: SmallCluster) -> None:
     cluster.start(readers=2)
     more = cluster.with_parameters(cluster.one, {"max_connections": "200", "max_worker_processes": "12"})
@@ -146,6 +149,7 @@ def test_readers_are_raised_before_the_writer(cluster: SmallCluster) -> None:
         until(lambda reader=reader: cluster.value(reader, exists), "replays")
 
 
+@further.servers
 def test_a_reader_follows_a_writer_that_has_more(cluster: SmallCluster) -> None:
     # Of a larger class: as a reader it may have more than its writer, and then it is promoted.
     cluster.two = cluster.with_parameters(cluster.two, {"max_connections": "300"})
@@ -162,6 +166,7 @@ def test_a_reader_follows_a_writer_that_has_more(cluster: SmallCluster) -> None:
         assert show(cluster, reader, "max_connections") == "300"
 
 
+@further.servers
 def test_lowering_starts_with_the_writer(cluster: SmallCluster) -> None:
     more = {"max_connections": "200"}
     cluster.one, cluster.two = (cluster.with_parameters(each, more) for each in (cluster.one, cluster.two))

@@ -11,6 +11,7 @@ import psutil
 import psycopg
 import pytest
 
+import further
 from aurora_lab.cluster import promotion
 from aurora_lab.cluster.types import ClusterError, InstanceSpec, NotTheWriterError
 from small_cluster import (
@@ -101,6 +102,7 @@ def test_a_frozen_writer_is_fenced_first(cluster: SmallCluster) -> None:
     assert cluster.value(cluster.two, "SELECT count(*) FROM acknowledged") == 6
 
 
+@further.servers
 def test_a_target_that_hangs_as_it_takes_over_the_log_goes_on(
     cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -150,6 +152,7 @@ def ended(process: int) -> bool:
         return True
 
 
+@further.servers
 def test_a_frozen_writer_does_not_hold_up_a_planned_failover(cluster: SmallCluster) -> None:
     cluster.start(readers=1)
     cluster.plane.freeze(cluster.one.resource_id)
@@ -175,6 +178,7 @@ def test_the_old_writer_is_rewound_and_reads(cluster: SmallCluster) -> None:
     assert cluster.refusal(cluster.one, "INSERT INTO acknowledged VALUES (0)").sqlstate == "25006"
 
 
+@further.servers
 def test_a_rewind_that_cannot_be_done_becomes_a_copy(cluster: SmallCluster) -> None:
     cluster.start(readers=1)
     commit_rows(cluster, cluster.one, 10)
@@ -216,6 +220,7 @@ def test_a_reader_that_would_lose_commits_is_not_promoted(cluster: SmallCluster)
         assert cluster.value(instance, "SELECT count(*) FROM acknowledged") == 5
 
 
+@further.servers
 def test_promoting_again_changes_nothing(cluster: SmallCluster) -> None:
     cluster.start(readers=2)
     cluster.plane.promote(cluster.two, cluster.one)
@@ -248,6 +253,7 @@ def test_another_target_takes_over_from_one_that_was_not_promoted(
         assert cluster.value(reader, "SELECT count(*) FROM acknowledged") == 10
 
 
+@further.servers
 def test_another_target_takes_over_from_one_that_was_promoted_and_never_opened(
     cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -271,6 +277,7 @@ def test_another_target_takes_over_from_one_that_was_promoted_and_never_opened(
         writing.close()
 
 
+@further.servers
 def test_a_promotion_that_never_happened_can_be_given_up(
     cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import psycopg
 import pytest
 
+import further
 from aurora_lab.cluster.quorum import NAMES
 from aurora_lab.cluster.types import NotReachableError, NotTheWriterError
 from aurora_lab.runtime.base import ServerStartError
@@ -43,6 +44,7 @@ def test_a_running_reader_is_adopted_as_it_is(cluster: SmallCluster) -> None:
         assert open_connection.execute("SELECT 1").fetchone() == (1,)
 
 
+@further.servers
 @on_each_runtime
 def test_a_reader_is_made_after_the_writer_had_higher_limits(cluster: SmallCluster) -> None:
     # PostgreSQL pauses a standby whose log tells of higher limits than its own: for ever, and with old data.
@@ -56,6 +58,7 @@ def test_a_reader_is_made_after_the_writer_had_higher_limits(cluster: SmallClust
     assert cluster.value(cluster.two, "SELECT n FROM late") == 7
 
 
+@further.servers
 def test_a_reader_comes_though_the_writers_log_ends_within_a_record(
     cluster: SmallCluster, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -84,6 +87,7 @@ def test_a_killed_reader_comes_back_with_its_data(cluster: SmallCluster) -> None
     assert cluster.plane.layout.data(cluster.two.name).stat().st_ino == made
 
 
+@further.servers
 def test_a_reader_that_was_away_too_long_is_made_anew(cluster: SmallCluster) -> None:
     cluster.start(readers=1)
     cluster.plane.stop(cluster.two.resource_id)
@@ -95,6 +99,7 @@ def test_a_reader_that_was_away_too_long_is_made_anew(cluster: SmallCluster) -> 
     assert cluster.value(cluster.two, "SELECT count(*) FROM meanwhile") == 1
 
 
+@further.servers
 @on_each_runtime
 def test_a_frozen_reader_is_taken_for_dead_and_comes_back(cluster: SmallCluster) -> None:
     cluster.start(readers=1)
@@ -104,6 +109,7 @@ def test_a_frozen_reader_is_taken_for_dead_and_comes_back(cluster: SmallCluster)
     assert cluster.value(cluster.two, "SELECT pg_is_in_recovery()")
 
 
+@further.servers
 def test_half_a_copy_is_redone(cluster: SmallCluster) -> None:
     cluster.start()
     half = cluster.plane.layout.new(cluster.plane.layout.data(cluster.two.name))
@@ -127,6 +133,7 @@ def test_readers_stay_open_while_the_writer_restarts(cluster: SmallCluster) -> N
         assert reading.execute("SELECT count(*) FROM after_restart").fetchone() == (1,)
 
 
+@further.servers
 def test_a_writer_that_moves_to_another_port_is_found_by_its_readers(cluster: SmallCluster) -> None:
     cluster.start(readers=1)
     cluster.plane.stop(cluster.one.resource_id)

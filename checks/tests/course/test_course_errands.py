@@ -11,6 +11,7 @@ import matplotlib.pyplot as plt
 import psycopg
 import pytest
 
+import further
 from aurora_lab.course import waiting
 from aurora_lab.course.lab import Lab
 from aurora_lab.course.stages import errands
@@ -50,6 +51,7 @@ def host(region: LocalRegion, shop: str, lab: Lab) -> str:
     return found
 
 
+@further.experiments
 def test_the_register_sells_on_through_a_crash(
     lab: Lab, host: str, shop: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -70,6 +72,7 @@ def test_the_register_tells_why_a_call_was_refused(
     assert "must be a function" in capsys.readouterr().out
 
 
+@further.experiments
 def test_the_last_orders_wait_for_a_slow_command(lab: Lab, host: str) -> None:
     seen = []
 
@@ -99,6 +102,7 @@ def test_the_register_gives_up(lab: Lab, capsys: pytest.CaptureFixture[str]) -> 
     assert "Nobody took order 1 for " in capsys.readouterr().out
 
 
+@further.experiments
 def test_a_statement_waits_in_the_background_until_the_storage_is_mended(
     lab: Lab, host: str, shop: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -135,6 +139,7 @@ def test_a_statement_is_at_the_server_before_the_next_line(
     sent.join()
 
 
+@further.experiments
 def test_a_slow_node_hangs_again_and_again(lab: Lab, region: LocalRegion, shop: str) -> None:
     def hung() -> int:
         told = region.rds.describe_events(SourceType="db-cluster", SourceIdentifier=shop)["Events"]
@@ -185,6 +190,7 @@ def test_waiting_says_for_what_and_ends_in_a_sentence(
     assert len(raised.value._render_traceback_()) == 1
 
 
+@further.experiments
 @pytest.mark.usefixtures("az_out")
 def test_a_new_instance_that_is_late_is_told_what_may_hold_it_up(
     lab: Lab, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
@@ -199,6 +205,7 @@ def test_a_new_instance_that_is_late_is_told_what_may_hold_it_up(
     assert capsys.readouterr().out.count('lab.fault("az", "us-west-2c", "undo")') == 1
 
 
+@further.experiments
 def test_an_instance_is_waited_for_and_removed(lab: Lab, region: LocalRegion) -> None:
     asked: dict[str, Any] = {"DBInstanceClass": "db.r6g.large", "AllocatedStorage": 20}
     region.rds.create_db_instance(
@@ -214,6 +221,7 @@ def test_an_instance_is_waited_for_and_removed(lab: Lab, region: LocalRegion) ->
     assert "single" not in names
 
 
+@further.experiments
 def test_a_cluster_fails_over_to_the_instance_named(region: LocalRegion, lab: Lab, shop: str) -> None:
     cluster = lab.cluster(shop)
     cluster.add(f"{shop}-2")
@@ -223,6 +231,7 @@ def test_a_cluster_fails_over_to_the_instance_named(region: LocalRegion, lab: La
     assert region.writer(shop) == f"{shop}-2"
 
 
+@further.experiments
 def test_the_load_is_drawn_and_its_statements_are_named(
     lab: Lab,
     host: str,

@@ -17,6 +17,7 @@ from typing import Any
 import psycopg
 import pytest
 
+import further
 from aurora_lab.course.lab import Lab
 from aurora_lab.course.source import solution
 from aurora_lab.course.stages import trials
@@ -146,6 +147,7 @@ def test_a_solution_holds_two_hundred_times(
     assert "\r200 of 200 held.\n" in capsys.readouterr().out
 
 
+@further.experiments
 @pytest.mark.usefixtures("hurried")
 @pytest.mark.parametrize(
     ("attempt", "answer", "seed", "why"),

@@ -14,6 +14,7 @@ import psycopg
 import pytest
 from psycopg.rows import dict_row
 
+import further
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.lab import Lab
 from aurora_lab.course.places import find_places
@@ -46,6 +47,7 @@ def _groups(region: LocalRegion) -> list[str]:
     return [item["DBParameterGroupName"] for item in shown if item["DBParameterGroupName"][:8] != "default."]
 
 
+@further.experiments
 def test_a_page_that_waits_for_the_reader_shows_each_bid(
     house: Any, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -77,6 +79,7 @@ def test_a_page_that_waits_for_the_reader_shows_each_bid(
     assert 25 <= seen[2] < 30, "a row alone doesn't prove that the reader has the bid"
 
 
+@further.experiments
 def test_an_experiment_that_hardly_shows_the_bug_is_repeated(
     house: Any, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -98,6 +101,7 @@ def test_an_experiment_that_hardly_shows_the_bug_is_repeated(
     assert first >= 25 > second
 
 
+@further.experiments
 def test_a_screen_on_a_reader_keeps_dead_rows(house: Any, capsys: pytest.CaptureFixture[str]) -> None:
     house.vacuum()
     house.screens()
@@ -119,6 +123,7 @@ def test_a_screen_on_a_reader_keeps_dead_rows(house: Any, capsys: pytest.Capture
     eventually(removed, "vacuum removes them")
 
 
+@further.experiments
 def test_visitors_wait_for_a_report_unless_they_are_led_elsewhere(
     house: Any, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

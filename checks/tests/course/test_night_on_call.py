@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 from night_shop import LATELY, open_shop
 
+import further
 from aurora_lab.cli.learning.shifting import Typed
 from aurora_lab.course.night import duty
 from aurora_lab.course.night.cures import exports
@@ -53,6 +54,7 @@ def lines_on_the_page(name: str, program: str) -> list[str]:
     return [line for line in page(missed).splitlines() if line.startswith("    ")]
 
 
+@further.night
 @pytest.mark.parametrize("name", KNOWN)
 def test_an_incident_stops_somebody_until_the_pages_two_lines_cure_it(shop: Shop, name: str) -> None:
     incident = KNOWN[name]
@@ -69,6 +71,7 @@ def test_an_incident_stops_somebody_until_the_pages_two_lines_cure_it(shop: Shop
         assert duty.since(before, shop, program, shop.instances()) == []
 
 
+@further.night
 def test_a_report_is_in_the_tablets_way_after_a_failover_too(shop: Shop) -> None:
     def stopped() -> set[str]:
         since = time.monotonic() - LATELY
@@ -79,6 +82,7 @@ def test_a_report_is_in_the_tablets_way_after_a_failover_too(shop: Shop) -> None
         eventually(lambda: stopped() == {"tablets"}, "only the tablets wait", SECONDS)
 
 
+@further.night
 def test_an_incident_that_nobody_cures_ends_without_a_trace(shop: Shop) -> None:
     for name in ("no index", "read only", "no connections"):
         with KNOWN[name].begins(shop, KNOWN[name].programs[0]):

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+import further
 from aurora_lab.course import notebooks
 from aurora_lab.course.grading.grade import Options
 from aurora_lab.course.grading.many import grade_class
@@ -61,6 +62,7 @@ def test_each_call_is_judged_by_what_the_database_did(tmp_path: Path) -> None:
     assert calls[3].program not in graded.results[3].explanation
 
 
+@further.night
 def test_an_empty_notebook_earns_nothing_and_says_so(tmp_path: Path) -> None:
     path = tmp_path / "shift.ipynb"
     path.write_text(notebooks.dumps(hand_in(7)), encoding="utf-8")

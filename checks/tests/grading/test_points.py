@@ -21,6 +21,7 @@ import pytest
 from click.testing import CliRunner
 from playwright.sync_api import expect
 
+import further
 from aurora_lab.cli.main import main
 from aurora_lab.course import notebooks
 from aurora_lab.course.authoring.handout import hand_out
@@ -142,6 +143,7 @@ def test_what_was_green_earns_its_point_wherever_it_stands(learner: Learner) -> 
     assert learner.left() == []
 
 
+@further.grading
 def test_what_is_green_only_at_home_is_told_why(learner: Learner) -> None:
     progress = learner.folder / "home" / "progress.txt"
     progress.parent.mkdir()
@@ -169,6 +171,7 @@ def test_what_is_green_only_at_home_is_told_why(learner: Learner) -> None:
     assert (progress.read_text(), list(progress.parent.iterdir())) == (solved, [progress])
 
 
+@further.grading
 def test_a_text_that_was_saved_after_the_notebook_is_what_is_tried(learner: Learner) -> None:
     path = learner.saves({})
     untouched = learner.asks()

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import threading
 
+import further
 from aurora_lab.region.engines.mysql import AuroraMySql
 from aurora_lab.region.insights import dimensions
 from mysql_cluster import MASTER, MySqlCluster
 from waiting import eventually
 
 
+@further.mysql
 def test_sessions_and_what_they_wait_for(cluster: MySqlCluster) -> None:
     cluster.start()
     cluster.ask(cluster.one, "CREATE TABLE tea (i int PRIMARY KEY)")

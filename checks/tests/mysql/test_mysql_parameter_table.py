@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
+import further
 from aurora_lab.region.parameters.mysql.effects import server_options
 from aurora_lab.region.parameters.mysql.table import table
 from aurora_lab.region.parameters.parameter import ANY_HOST, Parameter
@@ -27,6 +28,7 @@ def changed() -> Iterator[tuple[Parameter, tuple[str, str]]]:
             yield parameter, outermost(parameter)
 
 
+@further.mysql
 def test_a_running_server_takes_the_dynamic_ones(cluster: MySqlCluster) -> None:
     cluster.start()
     for parameter, values in changed():
@@ -38,6 +40,7 @@ def test_a_running_server_takes_the_dynamic_ones(cluster: MySqlCluster) -> None:
             assert waiting == frozenset(), f"{parameter.name} needs a restart"
 
 
+@further.mysql
 def test_a_server_starts_with_all_of_them(cluster: MySqlCluster) -> None:
     cluster.start()
     for end in (0, 1):

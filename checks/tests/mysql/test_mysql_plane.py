@@ -16,6 +16,7 @@ from typing import Any
 import pymysql
 import pytest
 
+import further
 from aurora_lab.cluster.archive import MOST_BASES, BackupError
 from aurora_lab.cluster.mysql import backup, template
 from aurora_lab.cluster.mysql.plane import move_to_innodb, transactions
@@ -102,6 +103,7 @@ def test_the_volume_outlives_its_instances(cluster: MySqlCluster) -> None:
     assert cluster.value(cluster.two, COUNT) == 1
 
 
+@further.mysql
 @pytest.mark.parametrize("links", [True, False], ids=["hard links", "none"])
 def test_any_moment_can_be_restored(
     cluster: MySqlCluster, ground: Ground, monkeypatch: pytest.MonkeyPatch, links: bool
@@ -130,6 +132,7 @@ def _refuse(*_arguments: object, **_options: object) -> None:
     raise OSError(errno.EPERM, os.strerror(errno.EPERM))
 
 
+@further.mysql
 def test_a_volume_is_set_back_in_place_and_forward_again(cluster: MySqlCluster) -> None:
     cluster.start(readers=1)
     moments = []
@@ -152,6 +155,7 @@ def test_a_volume_is_set_back_in_place_and_forward_again(cluster: MySqlCluster) 
     assert cluster.ask(cluster.one, "SHOW DATABASES LIKE 'shop'", database=None) == []
 
 
+@further.mysql
 def test_no_moment_is_lost_by_going_back_and_forth(cluster: MySqlCluster) -> None:
     cluster.start()
     moments = []
@@ -167,6 +171,7 @@ def test_no_moment_is_lost_by_going_back_and_forth(cluster: MySqlCluster) -> Non
         assert cluster.ask(cluster.one, "SELECT i FROM acknowledged ORDER BY i") == [(0,), (newest,)]
 
 
+@further.mysql
 def test_a_reset_of_the_binary_log_is_nothing_to_readers_and_backups(
     cluster: MySqlCluster, ground: Ground
 ) -> None:
@@ -222,6 +227,7 @@ def test_the_master_user_keeps_no_transaction_from_readers(shared: MySqlCluster,
             shared.ask(instance, statement)
 
 
+@further.mysql
 def test_copies_of_the_writer_wait_for_their_turn(cluster: MySqlCluster) -> None:
     cluster.start()
     cluster.ask(cluster.one, INSERT)
@@ -251,6 +257,7 @@ def _forget(cluster: MySqlCluster, reading: pymysql.connections.Connection[Any])
     cluster.restart(cluster.one)
 
 
+@further.mysql
 @pytest.mark.parametrize("disturb", [_lock, _forget])
 def test_a_reader_that_its_clients_keep_from_following_is_mended(
     cluster: MySqlCluster, disturb: Callable[[MySqlCluster, pymysql.connections.Connection[Any]], None]
@@ -301,6 +308,7 @@ def test_rows_of_other_engines_from_earlier_releases_reach_readers_and_backups(
             assert each.value(instance, "SELECT COUNT(*) FROM old") == 2
 
 
+@further.mysql
 def test_a_writer_that_hangs_as_it_starts_holds_nobody_up(cluster: MySqlCluster) -> None:
     cluster.start()
     cluster.plane.freeze(cluster.one.resource_id)
@@ -308,6 +316,7 @@ def test_a_writer_that_hangs_as_it_starts_holds_nobody_up(cluster: MySqlCluster)
         move_to_innodb(cluster.plane.servers, cluster.one.name)
 
 
+@further.mysql
 def test_a_writer_that_a_killed_caller_left_frozen_goes_on(cluster: MySqlCluster) -> None:
     cluster.start()
     cluster.plane.freeze(cluster.one.resource_id)
@@ -338,6 +347,7 @@ def test_a_parameter_that_is_reset_has_auroras_default_again(shared: MySqlCluste
     assert shared.ask(shared.one, shown) == [("NO_ENGINE_SUBSTITUTION", 1)]
 
 
+@further.mysql
 def test_names_in_lower_case_are_settled_by_the_first_writer(cluster: MySqlCluster, ground: Ground) -> None:
     cluster.one = replace(cluster.one, parameters={"lower_case_table_names": "1"})
     cluster.start(readers=1)
@@ -355,6 +365,7 @@ def test_names_in_lower_case_are_settled_by_the_first_writer(cluster: MySqlClust
             assert other.value(other.one, other_case) == 0
 
 
+@further.mysql
 def test_the_writer_keeps_its_log_for_the_retention_hours(cluster: MySqlCluster) -> None:
     cluster.start()
     kept = cluster.plane.backup
@@ -385,6 +396,7 @@ def test_time_zones_are_known_by_name(cluster: MySqlCluster) -> None:
     assert cluster.value(cluster.one, "SELECT @@time_zone") == "Asia/Tokyo"
 
 
+@further.mysql
 def test_a_server_that_does_not_start_with_its_parameters_starts_without(cluster: MySqlCluster) -> None:
     cluster.plane.create_volume(MASTER, DATABASE)
     (note,) = cluster.plane.start_writer(replace(cluster.one, parameters={"character_set_server": "klingon"}))

@@ -19,6 +19,7 @@ from aws_advanced_python_wrapper.errors import FailoverSuccessError
 from botocore.exceptions import ClientError
 from sqlalchemy import create_engine, text
 
+import further
 from aurora_lab.programs.cluster import MYSQL, create
 from aurora_lab.programs.local_names import LocalNames
 from aurora_lab.programs.names import found_by_name
@@ -157,6 +158,7 @@ def test_a_programs_cluster_takes_clients_without_tls(region: LocalRegion) -> No
     made.connect(ssl_disabled=True).close()
 
 
+@further.mysql
 def test_awss_driver_finds_the_new_writer(region: LocalRegion, shop: str) -> None:
     shown, before = region.describe(shop), region.writer(shop)
     connection = AwsWrapperConnection.connect(
@@ -190,6 +192,7 @@ def test_awss_driver_finds_the_new_writer(region: LocalRegion, shop: str) -> Non
     region.wait_available(shop)
 
 
+@further.mysql
 def test_a_crash_by_sql_is_followed_by_a_restart_and_no_failover(region: LocalRegion, shop: str) -> None:
     ask(region, shop, WRITE)
     state = "SELECT @@aurora_server_id, COUNT(*) FROM notes"
@@ -274,6 +277,7 @@ def test_a_cluster_outlives_the_region_and_a_stop(region: LocalRegion, shop: str
     assert ask(region, shop, COUNT) == before
 
 
+@further.mysql
 def test_the_backup_of_a_deleted_cluster_can_be_restored(region: LocalRegion) -> None:
     name = cluster(region, DatabaseName="shop")
     ask(region, name, "CREATE TABLE notes (line text)")
@@ -291,6 +295,7 @@ def test_the_backup_of_a_deleted_cluster_can_be_restored(region: LocalRegion) ->
     assert ask(region, f"{name}-again", COUNT) == [(1,)]
 
 
+@further.mysql
 def test_a_new_master_password_is_set(region: LocalRegion) -> None:
     name = cluster(region)
     region.rds.modify_db_cluster(
@@ -304,6 +309,7 @@ def test_a_new_master_password_is_set(region: LocalRegion) -> None:
         pymysql.connect(host=shown["Endpoint"], port=shown["Port"], **LOGIN)
 
 
+@further.mysql
 def test_readers_and_backups_go_on_when_the_binary_log_is_reset(region: LocalRegion) -> None:
     name = cluster(region, instances=2, DatabaseName="shop")
     ask(region, name, "CREATE TABLE notes (id int PRIMARY KEY AUTO_INCREMENT, line text)")

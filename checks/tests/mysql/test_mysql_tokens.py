@@ -9,6 +9,7 @@ from typing import Any
 import pymysql
 import pytest
 
+import further
 from aurora_lab.region.outside.client import endpoint_doors
 from aurora_lab.runtime.mysql.versions import DEFAULT
 from local_region import MASTER, PASSWORD, LocalRegion, local_region
@@ -80,6 +81,7 @@ def test_nothing_else_does_and_the_log_says_why(region: LocalRegion) -> None:
     assert [words for words in wrong if words not in log] == []
 
 
+@further.mysql
 def test_it_is_switched_off_and_on_and_outlives_the_region(region: LocalRegion) -> None:
     for enabled in (False, True):
         region.rds.modify_db_cluster(

@@ -13,6 +13,7 @@ from xml.etree import ElementTree
 import pytest
 from click.testing import CliRunner
 
+import further
 from aurora_lab.cli import drill as command
 from aurora_lab.programs.drill import report
 from aurora_lab.programs.drill.findings import MISTAKES, Limits, Outcome, judge, last_words, new_error
@@ -179,11 +180,13 @@ def test_a_program_that_trusts_its_connection_ends(tmp_path: Path) -> None:
     assert "exit code 1" in str(case.find("failure").get("message"))
 
 
+@further.drill
 def test_a_program_may_end_where_something_starts_it_again(tmp_path: Path) -> None:
     code, said, errors = drill(tmp_path, TRUSTING, "--only", "failover", "--restart")
     assert code == 0, said + errors
 
 
+@further.drill
 def test_a_program_that_ends_by_itself_is_not_blamed_for_an_incident(tmp_path: Path) -> None:
     code, said, errors = drill(tmp_path, BY_ITSELF, "--only", "failover")
     assert (code, said) == (1, "")
@@ -265,6 +268,7 @@ def test_an_incident_that_goes_wrong_costs_no_other_result(
     assert [len(case) for case in ElementTree.parse(junit).getroot()] == [1, 0, 1]
 
 
+@further.drill
 @pytest.mark.parametrize(
     ("source", "why"),
     [

@@ -16,6 +16,7 @@ from typing import Any
 import psycopg
 import pytest
 
+import further
 from aurora_lab.programs.cluster import ProgramCluster, own_cluster
 from aurora_lab.programs.drill import evidence, triggers
 from aurora_lab.programs.drill.evidence import Confirmed
@@ -89,6 +90,7 @@ def look(cluster: ProgramCluster, table: str, *keys: str) -> tuple[list[str], li
     return Confirmed(Triggers(cluster)).look(claims)
 
 
+@further.drill
 @pytest.mark.parametrize(
     "statements",
     [

@@ -11,6 +11,7 @@ from typing import Any
 import click.testing
 import pytest
 
+import further
 from aurora_lab.cli.main import main
 from aurora_lab.models.price_book import price_book
 from aurora_lab.region.outside import client
@@ -60,6 +61,7 @@ def test_instances_are_billed_while_they_are_there(region: LocalRegion) -> None:
     assert (missing in shown["text/plain"]) == (not _reads_are_priced(later))
 
 
+@further.clusters
 def test_the_volume_is_billed_by_what_cloudwatch_shows(region: LocalRegion) -> None:
     name = region.cluster(1, prefix="bill")
     endpoint = region.describe(name)["Endpoint"]
@@ -77,6 +79,7 @@ def test_the_volume_is_billed_by_what_cloudwatch_shows(region: LocalRegion) -> N
     assert any("page reads of" in missing for missing in found.bill.not_measured) != _reads_are_priced(found)
 
 
+@further.clusters
 def test_a_deleted_cluster_still_has_its_bill(region: LocalRegion) -> None:
     name = region.cluster(1, prefix="bill", StorageType="aurora-iopt1")
     region.rds.delete_db_instance(DBInstanceIdentifier=f"{name}-1")

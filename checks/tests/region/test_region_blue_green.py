@@ -9,6 +9,7 @@ from typing import Any
 import psycopg
 import pytest
 
+import further
 from aurora_lab.cluster.logical_copy import GRANTS, SCHEMA, VIEWS
 from chance import seeded
 from local_proxies import proxy_before
@@ -116,6 +117,7 @@ def test_the_next_major_version_takes_the_place_of_a_shop_that_goes_on(region: L
     assert region.ask(old["Endpoint"], "INSERT INTO item DEFAULT VALUES RETURNING id") == [(1101,)]
 
 
+@further.blue_green
 def test_a_proxy_goes_on_with_the_green_cluster(region: LocalRegion) -> None:
     name = blue(region)
     with proxy_before(region, DBClusterIdentifiers=[name]) as door:
@@ -195,6 +197,7 @@ def test_all_ddl_is_noticed_and_nothing_else(region: LocalRegion) -> None:
             before = fingerprint()
 
 
+@further.blue_green
 def test_views_and_grants_have_fingerprints_of_their_own(region: LocalRegion) -> None:
     host = region.describe(region.cluster(1, "shop"))["Endpoint"]
     with region.connect(host) as connection, region.connect(host) as other:
@@ -259,6 +262,7 @@ def test_a_shop_of_many_databases_is_switched_over_with_all_that_it_has(
     delete(region, identifier)
 
 
+@further.blue_green
 def test_what_a_blue_cluster_cannot_do(region: LocalRegion) -> None:
     name = blue(region)
     host = region.describe(name)["Endpoint"]
@@ -297,6 +301,7 @@ def test_what_a_blue_cluster_cannot_do(region: LocalRegion) -> None:
     assert region.ask(host, "SELECT count(*) FROM pg_event_trigger") == [(0,)]
 
 
+@further.blue_green
 def test_a_switchover_that_takes_too_long_is_called_off(region: LocalRegion) -> None:
     name = blue(region)
     host = region.describe(name)["Endpoint"]

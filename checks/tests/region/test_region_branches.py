@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+import further
 from local_region import LocalRegion, eventually, local_region
 from stub_region import client_error
 
@@ -57,6 +58,7 @@ def test_it_is_a_writable_copy_that_goes_by_itself(region: LocalRegion, shop: st
     eventually(gone, "its time has come")
 
 
+@further.clusters
 def test_it_pauses_and_a_connection_wakes_it(region: LocalRegion, shop: str) -> None:
     branch = made(region, shop, "idle", ScalingConfiguration={"MaxCapacity": 2})
     assert branch["ScalingConfiguration"] == {"MaxCapacity": 2.0, "SecondsUntilAutoPause": 300}
@@ -71,6 +73,7 @@ def test_it_pauses_and_a_connection_wakes_it(region: LocalRegion, shop: str) -> 
     region.rds.delete_branch(BranchName="IDLE", DBClusterIdentifier=shop)
 
 
+@further.clusters
 def test_a_branch_of_a_branch_has_its_data_and_goes_first(region: LocalRegion, shop: str) -> None:
     first = made(region, shop, "first", TtlSeconds=90 * 24 * HOUR)
     region.ask(first["Endpoint"], "INSERT INTO orders VALUES (2)")
@@ -98,6 +101,7 @@ def test_a_branch_of_a_branch_has_its_data_and_goes_first(region: LocalRegion, s
         )
 
 
+@further.clusters
 def test_a_cluster_goes_with_its_instances_and_its_branches(region: LocalRegion) -> None:
     name = region.cluster(2)
     made(region, name, "leaf", TtlSeconds=90 * 24 * HOUR)

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import further
 from local_region import LocalRegion, delete_cluster, unique
 from local_upgrades import NEWEST, UPGRADE_SECONDS, upgrade
 
 COMPRESSED = "SELECT DISTINCT pg_column_compression(x), length(x) FROM long"
 
 
+@further.upgrades
 def test_lz4_stays_readable_in_a_restored_and_in_an_upgraded_cluster(region: LocalRegion) -> None:
     group = region.parameter_group(default_toast_compression="lz4")
     name = region.cluster(1, DBClusterParameterGroupName=group)

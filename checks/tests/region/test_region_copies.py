@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+import further
 from paper_databases import PaperDatabases, paper_databases
 from waiting import eventually
 
@@ -32,6 +33,7 @@ def replica(region: PaperDatabases, **asked: Any) -> dict[str, Any]:
     return made["DBInstance"]
 
 
+@further.clusters
 @pytest.mark.parametrize("version", ["17", "18"])
 @pytest.mark.parametrize("own", [False, True], ids=["default group", "own group"])
 def test_a_replica_has_its_sources_version_and_groups(
@@ -53,6 +55,7 @@ def test_a_replica_has_its_sources_version_and_groups(
         assert made[name] == source[name], name
 
 
+@further.clusters
 def test_a_replica_may_have_a_key_of_its_own_where_its_source_has_one(region: PaperDatabases) -> None:
     region.database()
     refused = region.rds.refused(
@@ -67,6 +70,7 @@ def test_a_replica_may_have_a_key_of_its_own_where_its_source_has_one(region: Pa
     )
 
 
+@further.clusters
 def test_a_restore_has_the_retention_and_the_tags_of_then(region: PaperDatabases) -> None:
     arn = region.database(BackupRetentionPeriod=9, Tags=COURSE)["DBInstanceArn"]
     region.rds("CreateDBSnapshot", DBSnapshotIdentifier="one", DBInstanceIdentifier="pg")
@@ -93,6 +97,7 @@ def test_a_restore_has_the_retention_and_the_tags_of_then(region: PaperDatabases
     assert made["TagList"] == COURSE
 
 
+@further.clusters
 @pytest.mark.parametrize("kind", ["full-copy", "copy-on-write"])
 def test_a_cluster_of_a_moment_has_its_sources_tags(region: PaperDatabases, kind: str) -> None:
     region.cluster("shop", Tags=COURSE)
@@ -103,6 +108,7 @@ def test_a_cluster_of_a_moment_has_its_sources_tags(region: PaperDatabases, kind
     assert made["DBCluster"]["TagList"] == OTHER
 
 
+@further.clusters
 def test_a_cluster_may_be_restored_with_a_later_minor_version(region: PaperDatabases) -> None:
     region.cluster("shop", EngineVersion="17")
     region.rds("CreateDBClusterSnapshot", DBClusterSnapshotIdentifier="one", DBClusterIdentifier="shop")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import psycopg
 import pytest
 
+import further
 from local_databases import available, host, make, reads, replicate, shown
 from local_region import LocalRegion, eventually, on_each_runtime, refused
 
@@ -24,6 +25,7 @@ def test_a_database_has_storage_and_a_name_of_its_own_and_no_cluster(region: Loc
     assert region.messages(name, "db-instance")[0] == "DB instance created."
 
 
+@further.rds
 def test_a_driver_can_tell_it_from_aurora(region: LocalRegion) -> None:
     address = host(region, make(region, DBName="shop"))
     offered = "SELECT setting FROM pg_settings WHERE name = 'rds.extensions'"
@@ -38,6 +40,7 @@ def test_a_driver_can_tell_it_from_aurora(region: LocalRegion) -> None:
         region.ask(address, "SELECT * FROM aurora_replica_status()", dbname="later")
 
 
+@further.rds
 def test_a_reader_of_aurora_shares_the_volume_where_a_replica_has_a_copy(
     region: LocalRegion,
 ) -> None:

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+import further
 from local_databases import available, host, make, replicate
 from local_region import LocalRegion, unique
 from paper import PaperPlane
@@ -95,6 +96,7 @@ def test_snapshots_that_cannot_be(region: PaperDatabases) -> None:
     )
 
 
+@further.rds
 def test_an_instance_from_a_snapshot_of_one_that_is_gone(region: PaperDatabases) -> None:
     region.database(DBName="shop", AllocatedStorage=30, DBInstanceClass="db.m6g.large")
     assert (
@@ -173,6 +175,7 @@ def test_snapshots_outlive_the_region(tmp_path: Path) -> None:
         region.until("two")
 
 
+@further.rds
 def test_an_instance_is_backed_up_before_it_stops(region: PaperDatabases) -> None:
     region.database()
     region.rds("StopDBInstance", DBInstanceIdentifier="pg", DBSnapshotIdentifier="before")
@@ -180,6 +183,7 @@ def test_an_instance_is_backed_up_before_it_stops(region: PaperDatabases) -> Non
     assert region.snapshot("before")["Status"] == "available"
 
 
+@further.rds
 def test_the_events_of_an_instance(region: PaperDatabases) -> None:
     region.database(BackupRetentionPeriod=0)
     change = {"DBInstanceIdentifier": "pg", "ApplyImmediately": True}
@@ -202,6 +206,7 @@ def test_the_events_of_an_instance(region: PaperDatabases) -> None:
     ]
 
 
+@further.rds
 def test_the_events_of_modifications_and_backups(region: PaperDatabases) -> None:
     """RUG `USER_Events.Messages`."""
     region.database(BackupRetentionPeriod=0)
@@ -231,6 +236,7 @@ def test_the_events_of_modifications_and_backups(region: PaperDatabases) -> None
     ]
 
 
+@further.rds
 def test_cloudwatch_knows_an_instance(region: PaperDatabases) -> None:
     region.database()
     about = {"DBInstanceIdentifier": "pg"}
@@ -239,6 +245,7 @@ def test_cloudwatch_knows_an_instance(region: PaperDatabases) -> None:
     )
 
 
+@further.rds
 def test_a_parameter_group_is_applied(region: PaperDatabases) -> None:
     family = region.rds("DescribeDBEngineVersions", Engine="postgres")["DBEngineVersions"][0][
         "DBParameterGroupFamily"

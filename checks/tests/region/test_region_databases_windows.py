@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+import further
 from aurora_lab.region.clusters.documents import DAY_SECONDS, snapshot_is_due
 from aurora_lab.region.state.clock import timestamp
 from local_databases import available, host, make
@@ -29,6 +30,7 @@ def automated(region: PaperDatabases, status: str = "available") -> list[dict[st
     return [item for item in found if item["Status"] == status]
 
 
+@further.rds
 def test_automated_snapshots_are_kept_restored_and_copied(region: PaperDatabases) -> None:
     region.database(CopyTagsToSnapshot=True, Tags=[{"Key": "course", "Value": "aurora"}])
     region.database("without", BackupRetentionPeriod=0)
@@ -66,6 +68,7 @@ def test_automated_snapshots_are_kept_restored_and_copied(region: PaperDatabases
     assert region.snapshot("kept")["Status"] == "available"
 
 
+@further.rds
 def test_an_automated_snapshot_goes_with_its_retention_period(region: PaperDatabases) -> None:
     region.database()
     (made,) = eventually(lambda: automated(region), "the first is made")
@@ -91,6 +94,7 @@ def test_an_automated_snapshot_goes_with_its_retention_period(region: PaperDatab
     eventually(lambda: not automated(region), "without backups there is none")
 
 
+@further.rds
 def test_an_automated_snapshot_is_due_in_the_backup_window(region: PaperDatabases) -> None:
     now = datetime.now(UTC).replace(second=0, microsecond=0)
     begin = now - timedelta(minutes=10)

@@ -10,6 +10,7 @@ import psycopg
 import pytest
 from psycopg.errors import SerializationFailure, UniqueViolation
 
+import further
 from local_dsql import DsqlCluster
 from local_region import LocalRegion
 from snapshot_model import Block, Table
@@ -84,6 +85,7 @@ class Client:
         self._connection.execute("ROLLBACK")
 
 
+@further.dsql
 @pytest.mark.parametrize("prepare_threshold", [None, 1])
 def test_random_histories_are_those_of_snapshot_isolation(
     region: LocalRegion, prepare_threshold: int | None

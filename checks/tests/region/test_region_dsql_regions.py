@@ -10,6 +10,7 @@ import pytest
 from botocore.exceptions import ClientError
 from psycopg.errors import SerializationFailure
 
+import further
 from aurora_lab.course import checkpoint
 from aurora_lab.region.outside import client
 from local_region import LocalRegion, eventually, local_region
@@ -127,6 +128,7 @@ def test_one_region_fails_and_the_other_goes_on(linked: Linked, kind: str, fails
     assert linked.ask(fails, "SELECT number, buyer FROM seat") == [(7, "Ben")]
 
 
+@further.dsql
 def test_two_regions_of_three_are_needed(linked: Linked) -> None:
     """The witness counts, too: without it and a peer, nobody could tell who is right."""
     linked.lab.boto("dsql", WITNESS).list_clusters()  # a Region of the lab begins with its first call
@@ -144,6 +146,7 @@ def test_two_regions_of_three_are_needed(linked: Linked) -> None:
     eventually(lambda: linked.answers(HERE), "the majority is back")
 
 
+@further.dsql
 def test_they_outlive_the_regions_process_and_go_together(linked: Linked) -> None:
     lab = linked.lab
     lab.kill()
@@ -162,6 +165,7 @@ def test_they_outlive_the_regions_process_and_go_together(linked: Linked) -> Non
     assert lab.no_servers_left()
 
 
+@further.dsql
 def test_three_regions_need_no_witness(lab: LocalRegion) -> None:
     apis = {name: lab.boto("dsql", name) for name in (HERE, THERE, WITNESS)}
     made = {
@@ -203,6 +207,7 @@ def test_what_cannot_be_linked_is_refused(lab: LocalRegion) -> None:
     here.get_waiter("cluster_not_exists").wait(identifier=made["identifier"])
 
 
+@further.dsql
 def test_a_lesson_that_begins_anew_removes_both(linked: Linked, monkeypatch: pytest.MonkeyPatch) -> None:
     for name, value in linked.lab.environment().items():
         monkeypatch.setenv(name, value)

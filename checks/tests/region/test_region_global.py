@@ -9,6 +9,7 @@ from collections.abc import Iterator
 import pytest
 from botocore.exceptions import ClientError
 
+import further
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.region.outside import client
 from local_region import LocalRegion, eventually, local_region
@@ -122,6 +123,7 @@ def test_a_failover_loses_what_was_on_its_way_and_a_snapshot_keeps_it(lab: Local
     assert lab.ask(lab.describe(f"{two.name}-old")["Endpoint"], "TABLE paid ORDER BY n") == [(1,), (2,)]
 
 
+@further.clusters
 def test_a_snapshot_is_restored_in_another_region(lab: LocalRegion) -> None:
     two = TwoRegions(lab)
     home, away = two.rds(HOME), two.rds(AWAY)
@@ -153,6 +155,7 @@ def test_a_snapshot_is_restored_in_another_region(lab: LocalRegion) -> None:
     assert lab.ask(two.writer, "TABLE paid") == [(1,)]
 
 
+@further.clusters
 def test_a_removed_secondary_writes_by_itself(lab: LocalRegion) -> None:
     two = TwoRegions(lab)
     two.follow()

@@ -10,6 +10,7 @@ from time import monotonic
 
 import pytest
 
+import further
 from aurora_lab.region.clusters import injections
 from aurora_lab.region.clusters.injections import Injection
 from aurora_lab.region.outside import client
@@ -115,6 +116,7 @@ def test_three_failed_nodes_hold_up_commits_and_other_faults_stay(target: Target
     client.ask(target.region.home, "fault", {**fault, "action": "undo"})
 
 
+@further.clusters
 def test_congestion_delays_commits_until_it_ends(target: Target) -> None:
     target.ask(f"SELECT aurora_inject_disk_congestion(100, i, true, {LONG}, 90, 100) {THREE}")
     assert min(target.commits(5)) >= 0.09
@@ -122,6 +124,7 @@ def test_congestion_delays_commits_until_it_ends(target: Target) -> None:
     eventually(lambda: min(target.commits(5)) < 0.09, "commits are quick again")
 
 
+@further.clusters
 def test_a_failover_does_not_wait_for_injections(target: Target) -> None:
     region, old = target.region, target.region.writer(target.name)
     target.ask(f"SELECT aurora_inject_disk_congestion(100, i, true, {LONG}, 90, 100) {THREE}")
@@ -135,6 +138,7 @@ def test_a_failover_does_not_wait_for_injections(target: Target) -> None:
     target.ask(f"SELECT aurora_inject_disk_congestion(0, i, true, 0, 90, 100) {THREE}")
 
 
+@further.clusters
 def test_injections_outlast_a_killed_region_and_still_end(target: Target) -> None:
     region = target.region
     target.ask(f"SELECT aurora_inject_disk_failure(100, 5, false, {LONG})")

@@ -7,6 +7,7 @@ from typing import Any
 import psycopg
 import pytest
 
+import further
 from aurora_lab.models.billed_io import write_units
 from aurora_lab.region.outside import client
 from local_region import LocalRegion, eventually
@@ -45,6 +46,7 @@ def used(region: LocalRegion, name: str) -> int:
     return int((found["volume"] or {}).get("bytes_used", 0))
 
 
+@further.clusters
 def test_the_cache_has_16_mb_whatever_the_class(quick: LocalRegion) -> None:
     name = quick.cluster(instances=1)
     quick.instance(name, f"{name}-2", DBInstanceClass="db.r6g.4xlarge")
@@ -94,6 +96,7 @@ def test_an_index_that_nobody_needs_is_read_and_written(quick: LocalRegion) -> N
     assert with_it[1] > without[1]
 
 
+@further.clusters
 def test_after_a_checkpoint_the_log_has_a_whole_page(quick: LocalRegion) -> None:
     name = quick.cluster(instances=1)
     endpoint = quick.describe(name)["Endpoint"]

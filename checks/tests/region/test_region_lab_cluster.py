@@ -8,6 +8,7 @@ import psycopg
 import pytest
 from botocore.exceptions import ClientError
 
+import further
 from aurora_lab.course import waiting
 from aurora_lab.course.stages import cluster
 from aurora_lab.course.stages.cluster import LabCluster
@@ -56,6 +57,7 @@ def test_from_its_first_instance_to_its_end(shop: LabCluster) -> None:
         shop.about()
 
 
+@further.experiments
 def test_an_upgrade_is_waited_for_before_the_cluster_is_deleted(
     shop: LabCluster, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -75,6 +77,7 @@ def test_an_upgrade_is_waited_for_before_the_cluster_is_deleted(
     assert asked() == ""
 
 
+@further.experiments
 def test_it_says_what_it_waits_for(
     shop: LabCluster, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -12,6 +12,7 @@ import pytest
 from psycopg_pool import ConnectionPool
 from sqlalchemy import create_engine, text
 
+import further
 from aurora_lab.course.stages import lesson_14
 from aurora_lab.course.stages.all import ExperimentCluster
 from local_experiments import experiment
@@ -48,6 +49,7 @@ def seller(pool: ConnectionPool[Any]) -> Sell:
     return sell
 
 
+@further.experiments
 def test_a_pool_keeps_connections_that_cannot_write_until_it_is_told_not_to(
     shop: ExperimentCluster, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -83,6 +85,7 @@ def test_a_pool_keeps_connections_that_cannot_write_until_it_is_told_not_to(
         assert (f"{name}: all 14 orders are in.\n" not in capsys.readouterr().out) == lost
 
 
+@further.experiments
 def test_clients_share_what_a_proxy_has(shop: ExperimentCluster, capsys: pytest.CaptureFixture[str]) -> None:
     proxy = shop.proxy()
     assert shop.proxy() == proxy, "it is there"

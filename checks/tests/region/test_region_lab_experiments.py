@@ -8,6 +8,7 @@ import psycopg
 import pytest
 from matplotlib import pyplot as plt
 
+import further
 from aurora_lab.course.stages import capacity, incidents
 from aurora_lab.course.stages.all import ExperimentCluster
 from aurora_lab.course.stages.incidents import Tries
@@ -36,6 +37,7 @@ def test_the_longest_gap_and_the_errors_of_a_watch() -> None:
     assert (Tries().gap, str(Tries())) == (0, "no errors")
 
 
+@further.experiments
 def test_a_client_is_watched_while_its_writer_dies(
     toll: ExperimentCluster, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -71,6 +73,7 @@ def test_a_client_is_watched_while_its_writer_dies(
     assert "auto scaling is still busy" in capsys.readouterr().out
 
 
+@further.experiments
 def test_a_settled_cluster_lets_clients_in(toll: ExperimentCluster, monkeypatch: pytest.MonkeyPatch) -> None:
     """Its endpoint may have led to one that had just died, and was still shown as available."""
     answers = [

@@ -8,6 +8,7 @@ from typing import Any
 import psycopg
 import pytest
 
+import further
 from aurora_lab.course.stages import lesson_16
 from aurora_lab.course.stages.all import ExperimentCluster
 from aurora_lab.course.stages.lesson_16 import INCIDENTS, LOOKUPS, culprit
@@ -53,6 +54,7 @@ def test_the_seed_says_who_is_behind_an_incident() -> None:
         assert culprit(number, SEED) == culprit(number, SEED)
 
 
+@further.experiments
 def test_a_forgotten_transaction_stops_the_tills_until_its_session_is_ended(
     pizza: ExperimentCluster, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -82,6 +84,7 @@ def test_a_forgotten_transaction_stops_the_tills_until_its_session_is_ended(
     assert pizza.ask("select program from complaints") == []
 
 
+@further.experiments
 def test_an_index_is_built_while_the_tills_sell(
     pizza: ExperimentCluster, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -104,6 +107,7 @@ def test_an_index_is_built_while_the_tills_sell(
     ]
 
 
+@further.experiments
 def test_new_software_takes_over_while_the_program_runs(
     pizza: ExperimentCluster, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -147,6 +151,7 @@ def test_new_software_takes_over_while_the_program_runs(
     eventually(lambda: one(pizza, told) > 0, "somebody notices that orders are stored before they're paid")
 
 
+@further.experiments
 def test_a_report_lets_in_who_gives_up_and_keeps_waiting_who_does_not(pizza: ExperimentCluster) -> None:
     pizza.incident(5, SEED)
     eventually(lambda: one(pizza, WAITING) == 6, "all tills wait")

@@ -7,6 +7,7 @@ from typing import Any
 
 import psutil
 
+import further
 from local_databases import available, host, make, shown
 from local_region import LocalRegion, unique
 
@@ -14,6 +15,7 @@ POSTMASTER = "SELECT pg_read_file('postmaster.pid')"
 STARTED = "SELECT pg_postmaster_start_time()"
 
 
+@further.clusters
 def test_an_instance_class_gives_and_takes_no_processor(region: LocalRegion) -> None:
     name = region.cluster(
         instances=0, ServerlessV2ScalingConfiguration={"MinCapacity": 0.5, "MaxCapacity": 8}
@@ -28,6 +30,7 @@ def test_an_instance_class_gives_and_takes_no_processor(region: LocalRegion) -> 
     assert {server.nice() for server in servers} == {own.nice()}
 
 
+@further.clusters
 def test_encryption_changes_nothing_on_the_disk(region: LocalRegion) -> None:
     name = region.cluster(instances=1, StorageEncrypted=True)
     found = region.describe(name)
@@ -41,6 +44,7 @@ def test_encryption_changes_nothing_on_the_disk(region: LocalRegion) -> None:
     assert any(word.encode() in file.read_bytes() for file in _pages(region.home.data))
 
 
+@further.clusters
 def test_a_larger_disk_is_a_larger_number(region: LocalRegion) -> None:
     name = make(region, AllocatedStorage=20)
     address = host(region, name)

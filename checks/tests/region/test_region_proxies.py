@@ -7,6 +7,7 @@ import threading
 import psycopg
 import pytest
 
+import further
 from aurora_lab.region.outside.client import endpoint_addresses
 from aurora_lab.region.proxies.session import pins
 from local_databases import available, make
@@ -80,6 +81,7 @@ def test_clients_share_connections_until_one_is_pinned(region: LocalRegion, prox
         client.close()
 
 
+@further.proxies
 def test_copying_and_errors_go_through(region: LocalRegion, proxied: tuple[str, str]) -> None:
     _, host = proxied
     with region.connect(host) as client:
@@ -112,6 +114,7 @@ def test_an_idle_client_survives_a_failover(region: LocalRegion, proxied: tuple[
     client.close()
 
 
+@further.proxies
 def test_a_reading_endpoint_and_a_pool_that_is_full(region: LocalRegion, proxied: tuple[str, str]) -> None:
     rds, (cluster, host) = region.rds, proxied
     name = host.partition(".")[0]
@@ -151,6 +154,7 @@ def test_a_reading_endpoint_and_a_pool_that_is_full(region: LocalRegion, proxied
     )
 
 
+@further.proxies
 def test_a_new_first_query_holds_for_every_connection(region: LocalRegion, proxied: tuple[str, str]) -> None:
     (_, host) = proxied
     for zone in ("Europe/Paris", "Asia/Tokyo"):
@@ -162,6 +166,7 @@ def test_a_new_first_query_holds_for_every_connection(region: LocalRegion, proxi
         assert region.ask(host, "show timezone") == [(zone,)]
 
 
+@further.proxies
 def test_a_password_hashed_in_too_few_rounds_is_named(region: LocalRegion, proxied: tuple[str, str]) -> None:
     (cluster, host) = proxied
     writer = region.describe(cluster)["Endpoint"]
@@ -172,6 +177,7 @@ def test_a_password_hashed_in_too_few_rounds_is_named(region: LocalRegion, proxi
     assert region.ask(host, "select 1") == [(1,)]
 
 
+@further.proxies
 def test_before_an_rds_instance(region: LocalRegion) -> None:
     database = make(region)
     with proxy_before(region, DBInstanceIdentifiers=[database]) as endpoint:

@@ -10,6 +10,7 @@ import psycopg
 import pytest
 from psycopg import pq
 
+import further
 from aurora_lab.region.protocol.login import SSL_REQUEST, log_in
 from aurora_lab.region.protocol.messages import Channel
 from local_proxies import server_of
@@ -33,6 +34,7 @@ def test_a_pipeline_with_an_error_inside(region: LocalRegion, proxied: tuple[str
         assert client.execute("select count(*) from seats").fetchall() == [(300,)]
 
 
+@further.proxies
 def test_names_of_statements(region: LocalRegion, proxied: tuple[str, str]) -> None:
     """In drivers that prepare and describe first, and execute later, or get their names wrong."""
     _, host = proxied
@@ -57,6 +59,7 @@ def test_names_of_statements(region: LocalRegion, proxied: tuple[str, str]) -> N
         assert raw.exec_prepared(b"wrong", []).get_value(0, 0) == b"5"
 
 
+@further.proxies
 def test_a_table_that_changes_under_prepared_statements(
     region: LocalRegion, proxied: tuple[str, str]
 ) -> None:
@@ -71,6 +74,7 @@ def test_a_table_that_changes_under_prepared_statements(
         assert newcomer.execute("select * from seats").fetchall() == [(1, "A")]
 
 
+@further.proxies
 def test_one_who_reads_slowly_holds_up_nobody(region: LocalRegion, proxied: tuple[str, str]) -> None:
     _, host = proxied
     with region.connect(host) as slow, region.connect(host) as quick:
@@ -84,6 +88,7 @@ def test_one_who_reads_slowly_holds_up_nobody(region: LocalRegion, proxied: tupl
         assert slow.execute("select length(%s)", ["y" * BIG * 1_000_000]).fetchall() == [(BIG * 1_000_000,)]
 
 
+@further.proxies
 def test_a_server_that_ends_takes_no_idle_client_along(region: LocalRegion, proxied: tuple[str, str]) -> None:
     (cluster, host) = proxied
     writer = region.rds.describe_db_clusters(DBClusterIdentifier=cluster)["DBClusters"][0]["Endpoint"]
@@ -136,6 +141,7 @@ def test_who_speaks_no_protocol_is_hung_up_on(region: LocalRegion, proxied: tupl
         assert bystander.execute("select 1").fetchall() == [(1,)]
 
 
+@further.proxies
 def test_a_client_that_is_silent_for_too_long_is_hung_up_on(
     region: LocalRegion, proxied: tuple[str, str]
 ) -> None:

@@ -10,6 +10,7 @@ from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 from psycopg.pq import TransactionStatus
 
+import further
 from local_proxies import server_of
 from local_region import LocalRegion, unique
 
@@ -89,6 +90,7 @@ def outcome(session: psycopg.Connection[Any], sql: str, number: int) -> tuple[An
     return rows, session.info.transaction_status
 
 
+@further.proxies
 @settings(max_examples=25, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(program=st.lists(steps, min_size=4, max_size=25), prepares=st.sampled_from((None, 0, 2)))
 @example(program=[(0, sql, 1) for sql in FREE] + [(1, sql, 2) for sql in FREE], prepares=0)

@@ -12,6 +12,7 @@ from typing import Any
 import psycopg
 import pytest
 
+import further
 from aurora_lab.endpoints.addresses import address_of
 from aurora_lab.region.outside import client
 from aurora_lab.region.protocol.login import SSL_REQUEST, log_in
@@ -43,6 +44,7 @@ def begin(region: LocalRegion, host: str, *, direct: bool = False, **said: str) 
     return dict(each.decode().split("\0")[:2] for each in answer[b"S"])
 
 
+@further.proxies
 def test_what_a_client_may_ask_for_at_the_start(region: LocalRegion, proxied: tuple[str, str]) -> None:
     (_, host) = proxied
     usual = {"TimeZone": "Asia/Tokyo", "DateStyle": "ISO, DMY", "client_encoding": "LATIN1"}
@@ -124,6 +126,7 @@ def test_a_secret_that_lets_the_proxy_in_nowhere(region: LocalRegion) -> None:
         assert health() == {"State": "AVAILABLE"}
 
 
+@further.proxies
 def test_what_rds_tells_of_a_proxy(region: LocalRegion) -> None:
     rds = region.rds
     cluster, other = region.cluster(), region.cluster(instances=0)

@@ -13,6 +13,7 @@ import psycopg
 import pytest
 
 import docker
+import further
 from aurora_lab.region.outside import client
 from local_region import QUICK, LocalRegion, eventually, refused, unique
 
@@ -158,6 +159,7 @@ def busy(region: LocalRegion, host: str) -> Iterator[None]:
         thread.join(60)
 
 
+@further.clusters
 def test_capacity_follows_the_load_and_low_tiers_the_writer(quick: LocalRegion) -> None:
     """FACTS 5.6, 5.8, 5.21."""
     name = serverless(quick, (1, 1, 9), MinCapacity=0.5, MaxCapacity=8)
@@ -254,6 +256,7 @@ def test_killed_while_it_is_paused_and_failed_over_while_it_is_paused(quick: Loc
     assert quick.ask(host, "SELECT n FROM kept") == [(6,)]
 
 
+@further.clusters
 def test_logical_replication_prevents_it_and_so_does_a_provisioned_writer(quick: LocalRegion) -> None:
     """FACTS 5.18, 5.19."""
     group = quick.parameter_group(rds__logical_replication="1")

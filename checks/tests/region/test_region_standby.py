@@ -7,6 +7,7 @@ import time
 import psycopg
 import pytest
 
+import further
 from aurora_lab.region.outside import client
 from local_databases import (
     available,
@@ -71,6 +72,7 @@ def test_a_commit_waits_for_the_standby_and_not_for_a_replica(region: LocalRegio
     assert seen_from_inside(region, name, "SELECT count(*) FROM kept", standby=True) == [[2]]
 
 
+@further.rds
 @on_each_runtime
 def test_a_forced_failover_moves_the_name_to_the_standby(region: LocalRegion) -> None:
     name = make(region, MultiAZ=True)
@@ -122,6 +124,7 @@ def replicated(region: LocalRegion, replica: str) -> bool:
         return False
 
 
+@further.rds
 def test_without_a_standby_a_killed_primary_starts_again_in_place(region: LocalRegion) -> None:
     name = make(region)
     server = status(region, name)["server_port"]
@@ -146,6 +149,7 @@ def test_a_hung_primary_is_replaced(region: LocalRegion) -> None:
     synchronous(region, name)
 
 
+@further.rds
 def test_a_killed_standby_is_made_again_and_nobody_notices(region: LocalRegion) -> None:
     name = make(region, MultiAZ=True)
     address = host(region, name)
@@ -157,6 +161,7 @@ def test_a_killed_standby_is_made_again_and_nobody_notices(region: LocalRegion) 
     assert STARTED not in region.messages(name, "db-instance")
 
 
+@further.rds
 def test_a_standby_can_be_added_and_taken_away(region: LocalRegion) -> None:
     name = make(region, BackupRetentionPeriod=0)
     address = host(region, name)

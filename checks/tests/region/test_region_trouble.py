@@ -14,6 +14,7 @@ from io import StringIO
 import pytest
 from rich.console import Console
 
+import further
 from aurora_lab.cli.region.tables import show_status
 from aurora_lab.course.checker import judge
 from aurora_lab.course.exercises import Exercise, Mistake, Passed
@@ -132,6 +133,7 @@ def test_who_has_the_fault_key_alone_may_break_things_and_nothing_else(region: L
         client.ask(home, "fault", {**done, "action": "kill"})
 
 
+@further.clusters
 def test_an_az_fails_and_comes_back_while_clusters_are_being_deleted(region: LocalRegion) -> None:
     rds = region.rds
     folders = region.home.data / "clusters"

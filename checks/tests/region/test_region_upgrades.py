@@ -6,6 +6,7 @@ import time
 
 import pytest
 
+import further
 from aurora_lab.region.outside import client
 from aurora_lab.region.store import Store
 from aurora_lab.runtime.versions import OFFERED
@@ -90,6 +91,7 @@ def test_a_cluster_is_upgraded_to_the_next_major_version(region: LocalRegion) ->
     assert region.ask(back["Endpoint"], "SELECT count(*) FROM item") == [(5000,)]
 
 
+@further.upgrades
 def test_an_upgraded_cluster_fails_over_and_is_restored(region: LocalRegion) -> None:
     """Its storage nodes and its backup have begun anew."""
     name = region.cluster(2, EngineVersion="17")
@@ -110,6 +112,7 @@ def test_an_upgraded_cluster_fails_over_and_is_restored(region: LocalRegion) -> 
     assert region.ask(region.describe(f"{name}-pit")["Endpoint"], "SELECT count(*) FROM kept") == [(101,)]
 
 
+@further.upgrades
 @on_each_runtime
 def test_a_minor_upgrade_changes_the_programs_only(region: LocalRegion) -> None:
     name = region.cluster(2, EngineVersion="17")
@@ -213,6 +216,7 @@ def test_an_update_of_the_lab_brings_a_later_minor_version(region: LocalRegion) 
     assert f"Database cluster has been patched: source version 17.1 => {now}." in region.messages(name)
 
 
+@further.upgrades
 @pytest.mark.parametrize("seconds", [0.0, 2.0, 6.0])
 def test_a_cluster_can_be_deleted_during_its_upgrade(region: LocalRegion, seconds: float) -> None:
     """In its checks, while its snapshot is made, and while nobody reaches it."""
@@ -231,6 +235,7 @@ def test_a_cluster_can_be_deleted_during_its_upgrade(region: LocalRegion, second
     eventually(gone, f"{name} is gone", UPGRADE_SECONDS)
 
 
+@further.upgrades
 def test_a_writer_that_hangs_before_its_upgrade_is_started_again(region: LocalRegion) -> None:
     name = region.cluster(1, EngineVersion="17")
     host = region.describe(name)["Endpoint"]
@@ -242,6 +247,7 @@ def test_a_writer_that_hangs_before_its_upgrade_is_started_again(region: LocalRe
     assert region.ask(host, "SELECT count(*) FROM kept") == [(100,)]
 
 
+@further.upgrades
 def test_without_its_writer_a_cluster_is_not_upgraded(region: LocalRegion) -> None:
     """Its reader takes over, with the version that it has."""
     name = region.cluster(2, EngineVersion="17")

@@ -8,6 +8,7 @@ from datetime import datetime
 import psycopg
 import pytest
 
+import further
 from aurora_lab.region.outside import client
 from local_region import LocalRegion, eventually, on_each_runtime
 
@@ -93,6 +94,7 @@ def test_without_a_read_quorum_the_cluster_says_so_and_readers_serve(region: Loc
     assert len([message for message in region.messages(name) if message.startswith(said)]) == 1
 
 
+@further.clusters
 def test_the_loss_of_a_copy_is_noticed_after_ten_seconds_of_the_labs_clock(
     region: LocalRegion,
 ) -> None:
@@ -109,6 +111,7 @@ def test_the_loss_of_a_copy_is_noticed_after_ten_seconds_of_the_labs_clock(
     assert (rebuilt - lost).total_seconds() > 10 / region.scale - 0.2
 
 
+@further.clusters
 def test_a_crash_of_the_engine_is_over_within_moments(region: LocalRegion) -> None:
     name = region.cluster(instances=1)
     endpoint = region.describe(name)["Endpoint"]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 from botocore.exceptions import ClientError
 
+import further
 from aurora_lab.region.outside import client
 from local_databases import out, rows, writes
 from local_region import LocalRegion, eventually
@@ -50,6 +51,7 @@ def test_the_only_reader_comes_back_while_the_az_of_the_writer_is_out(
     eventually(lambda: region.eventually_ask(old, "SELECT count(*) FROM kept") == [(2,)], "it reads")
 
 
+@further.clusters
 def test_an_instance_that_is_made_by_hand_in_another_az_takes_the_volume(
     region: LocalRegion,
 ) -> None:
@@ -88,6 +90,7 @@ def test_the_first_instance_cannot_be_made_in_an_az_that_is_out(region: LocalReg
     assert region.writer(cluster) == f"{cluster}-2"
 
 
+@further.clusters
 def test_no_instance_goes_to_an_az_that_is_out_unless_it_is_asked_for(region: LocalRegion) -> None:
     cluster = region.cluster(instances=1)
     with out(region, "b"), out(region, "c"):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import psycopg
 import pytest
 
+import further
 from local_databases import available, host, make, out, replicate, rows, shown, status, synchronous, writes
 from local_region import LocalRegion, eventually, on_each_runtime, unique
 
@@ -41,6 +42,7 @@ def test_an_az_is_lost_under_aurora_multi_az_and_single_az(region: LocalRegion) 
     region.wait_available(cluster)
 
 
+@further.rds
 def test_the_az_of_the_standby_is_lost(region: LocalRegion) -> None:
     name = make(region, MultiAZ=True)
     address = host(region, name)
@@ -70,6 +72,7 @@ def test_an_az_that_hangs_is_left_behind(region: LocalRegion) -> None:
     assert rows(region, address) == 1
 
 
+@further.rds
 def test_a_replica_in_another_az_goes_on_reading(region: LocalRegion) -> None:
     name = make(region)
     replica = replicate(region, name)
