@@ -35,7 +35,7 @@ WANTED = "pg_stat_tmp/postgis_wanted"
 WITHHELD = "AURORA_LAB_NO_POSTGIS"
 """Set for a region that runs other people's notebooks. PostGIS's scripts run as a superuser, on tables that the master
 user may own, and nobody has shown that this leads nowhere."""
-LOOK_SECONDS = 0.5
+LOOK_SECONDS = 1.0
 _KEPT = (
     *("lib/lib*.so*", "lib/postgis*.so", "lib/address_standardizer*.so", "share/gdal/*", "share/proj/*"),
     *("share/extension/postgis*", "share/extension/address_standardizer*"),
