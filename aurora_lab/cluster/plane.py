@@ -22,6 +22,7 @@ from aurora_lab.cluster.types import ClusterError, InstanceSpec, Master, Measure
 from aurora_lab.runtime.base import Server
 from aurora_lab.runtime.later import psycopg
 from aurora_lab.runtime.patience import wait_until
+from aurora_lab.runtime.unwanted import end_work
 
 GIVE_WAY_SECONDS = 20.0
 
@@ -324,6 +325,16 @@ class ClusterPlane(ABC):
             self.nodes.stop()
             self.close()
             self.servers.runtime.remove_tree(self.layout.folder)
+
+    def abandon(self, reader: str | None = None) -> None:
+        """Make what another thread is doing for a reader fail; without one, a restore or a base of the backup."""
+        layout, runtime = self.layout, self.servers.runtime
+        if reader is not None:
+            end_work(runtime, layout.data(reader.lower()))
+            return
+        for folder in (*layout.volume.glob("*.new-*"), self.backup.archive.folder / "bases"):
+            end_work(runtime, folder)
+        self.servers.sweep(*layout.volume.glob("*.new-*"))  # Nothing is left to be flushed.
 
     def close(self) -> None:
         """Close the administrator's connections; the servers go on running."""

@@ -122,6 +122,9 @@ class PaperPlane:
     def restore_volume(self, _source: Source, master: Master, database: str | None = None) -> None:
         self.create_volume(master, database)
 
+    def abandon(self, _reader: str | None = None) -> None:
+        """No step takes long on paper."""
+
     def export(self, target: Path, _until: float | None = None) -> None:
         if self.writer is None or not self.running(self.writer):
             raise NotReachableError("The writer does not run.")

@@ -57,6 +57,8 @@ from aurora_lab.region.workers.meters import BILLED_IO
 from aurora_lab.region.workers.troubles import explain
 from aurora_lab.region.workers.worker import end_step
 from aurora_lab.runtime.base import RuntimeUnavailableError, ServerStartError, ToolError
+from aurora_lab.runtime.patience import wait_until
+from aurora_lab.runtime.unwanted import LOOK_SECONDS, ended_if
 
 log = logging.getLogger(__name__)
 GIVEN_UP = ("failed", "incompatible-restore")
@@ -68,6 +70,7 @@ InstanceStep = Callable[[ClusterWorker, Cluster, Instance], bool]
 
 def next_step(worker: ClusterWorker, cluster: Cluster) -> bool:
     """Do the first step that the cluster's documents and servers require."""
+    _end_unwanted(worker, cluster)
     if empty(worker, cluster):
         return True
     step = {
@@ -255,7 +258,16 @@ def _begin_reader_step(
     writer = worker.writer(cluster)
     if writer is None or not worker.plane.running(writer["DbiResourceId"]):
         return False
-    return worker.background.start(resource, lambda: step(worker, cluster, instance))
+
+    def run() -> None:
+        try:
+            step(worker, cluster, instance)
+        except Exception:
+            now = worker.region.store.view(INSTANCE).get(instance["DBInstanceIdentifier"])
+            if now is None or now["DBInstanceStatus"] != "deleting":  # Otherwise it was made to fail.
+                raise
+
+    return worker.background.start(resource, run)
 
 
 def _create_instance(worker: ClusterWorker, cluster: Cluster, instance: Instance) -> bool:
@@ -406,6 +418,28 @@ def _group_statuses(
 #     all instances            they are removed at once, whatever else was requested of the cluster
 #     a reader                 it is removed
 #     the writer, not all      a reader takes over first
+
+ENDING_SECONDS = 2.0
+"""How long one pass waits for a step whose work it has ended."""
+
+
+def _end_unwanted(worker: ClusterWorker, cluster: Cluster) -> None:
+    """End the steps beside the worker's that make what is to be deleted: a reader, a base of the backup."""
+    for item in worker.instances(cluster):
+        if item["DBInstanceStatus"] == "deleting" and _is_reader(cluster, item):
+            _end_beside(worker, item["DbiResourceId"], item["DbiResourceId"])
+    kept = cluster["_lab"].get("keep_backup") or cluster["_lab"].get("final_snapshot")
+    if cluster["Status"] == "deleting" and not kept:
+        _end_beside(worker, "backup", None)
+
+
+def _end_beside(worker: ClusterWorker, step: str, reader: str | None) -> None:
+    def is_over() -> bool:
+        if worker.background.busy(step):
+            worker.plane.abandon(reader)
+        return not worker.background.busy(step)
+
+    wait_until(is_over, ENDING_SECONDS, LOOK_SECONDS)
 
 
 def empty(worker: ClusterWorker, cluster: Cluster) -> bool:
@@ -795,6 +829,9 @@ def create_volume(worker: ClusterWorker, cluster: Cluster) -> bool:
     try:
         _fill(worker, cluster, restore)
     except Exception as error:
+        if _is_deleting(worker):
+            worker.change_cluster(_restored)
+            return True
         if not isinstance(error, BackupError) and not worker.troubles.is_hopeless(error, PATIENCE_SECONDS):
             raise
         what, status = ("created", "failed") if restore is None else ("restored", "incompatible-restore")
@@ -818,11 +855,17 @@ def _fill(worker: ClusterWorker, cluster: Cluster, restore: Document | None) -> 
     else:
         image, until = _image(worker, cluster, restore)
         source = Source(image, until, clone=bool(restore.get("clone")))
-        worker.plane.restore_volume(source, master, cluster.get("DatabaseName"))
+        with ended_if(partial(_is_deleting, worker), worker.plane.abandon):
+            worker.plane.restore_volume(source, master, cluster.get("DatabaseName"))
+
+
+def _is_deleting(worker: ClusterWorker) -> bool:
+    cluster = worker.current()
+    return cluster is None or cluster["Status"] == "deleting"
 
 
 def delete_cluster(worker: ClusterWorker, cluster: Cluster) -> bool:
-    """Remove a cluster once its instances are gone, its final snapshot is made, and no restore uses it."""
+    """Remove a cluster once its instances are gone, its final snapshot is made, and no restore needs it."""
     region, store = worker.region, worker.region.store
     resource = cluster["DbClusterResourceId"]
     if worker.instances(cluster) or worker.background.busy("backup"):
@@ -833,10 +876,13 @@ def delete_cluster(worker: ClusterWorker, cluster: Cluster) -> bool:
     if final is not None and final["Status"] == "failed":
         _keep(worker, final)
         return True
-    restores = [item["_lab"].get("restore") or {} for item in store.all(CLUSTER)]
-    if any(restore.get("resource") == resource for restore in restores):
-        return False
-    keep = bool(cluster["_lab"].get("keep_backup"))
+    for other in store.all(CLUSTER):
+        # A restore that has its image no longer needs the backup.
+        uses = (other["_lab"].get("restore") or {}).get("resource") == resource
+        if uses and not _restores(worker).with_name(other["DbClusterResourceId"].lower()).exists():
+            return False
+    # A cluster whose restore was ended has no backup yet.
+    keep = bool(cluster["_lab"].get("keep_backup")) and worker.plane.backup.archive.window() is not None
     retained = None
     if keep:
         # Back up the commits since the last check; without a read quorum, the backup ends there.

@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+import json
+import os
 from datetime import UTC, datetime, timedelta
+from pathlib import Path
 from typing import Any
 
+import psutil
 import pytest
 
 from aurora_lab.region.outside import client
+from aurora_lab.runtime import processes
 from local_region import (
     MASTER,
     LocalRegion,
@@ -144,3 +149,61 @@ def test_a_snapshot_after_a_failover(region: LocalRegion) -> None:
         DBClusterSnapshotIdentifier=name, WaiterConfig={"Delay": 1, "MaxAttempts": 60}
     )
     region.rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=name)
+
+
+def folder_of(region: LocalRegion, cluster: str) -> Path:
+    return region.home.data / "clusters" / str(region.describe(cluster)["DbClusterResourceId"]).lower()
+
+
+def is_at_work(on: Path) -> bool:
+    return bool(list(processes.command_lines(str(on))))
+
+
+def test_a_restore_and_a_reader_that_are_being_made_are_deleted_at_once(region: LocalRegion) -> None:
+    """Neither would ever be finished."""
+    rds, name, restored = region.rds, region.cluster(instances=1), unique("r")
+    folder, endpoint = folder_of(region, name), region.describe(name)["Endpoint"]
+    region.ask(endpoint, "CREATE TABLE t AS SELECT generate_series(1, 60000) AS i")
+    snapshots = set(region.home.bucket.glob("snapshots/*"))
+    snapshot = region.snapshot(name)
+    (image,) = set(region.home.bucket.glob("snapshots/*")) - snapshots
+    endless = max(image.glob("log/" + "?" * 24))
+    endless.unlink()
+    os.mkfifo(endless)
+    endless.chmod(0o666)
+    rds.restore_db_cluster_from_snapshot(
+        DBClusterIdentifier=restored, SnapshotIdentifier=snapshot, Engine="aurora-postgresql"
+    )
+    unwanted = folder_of(region, restored)
+    eventually(lambda: list(processes.main_processes(unwanted)), "a server replays")
+    rds.delete_db_cluster(DBClusterIdentifier=restored, SkipFinalSnapshot=True, DeleteAutomatedBackups=False)
+
+    def names(items: str, key: str, found: dict[str, Any]) -> set[str]:
+        return {item[key] for item in found[items]}
+
+    eventually(
+        lambda: restored not in names("DBClusters", "DBClusterIdentifier", rds.describe_db_clusters()),
+        "the cluster is gone",
+    )
+    assert not unwanted.exists()
+    assert not is_at_work(unwanted)
+    backups = rds.describe_db_cluster_automated_backups()
+    assert restored not in names("DBClusterAutomatedBackups", "DBClusterIdentifier", backups)
+    rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=snapshot)
+
+    # The reader has to be a copy of the writer, and that waits for a checkpoint.
+    birth = folder / "volume" / "birth.json"
+    birth.write_text(json.dumps({**json.loads(birth.read_text()), "first_log": ""}))
+    ((pid,),) = region.ask(endpoint, "SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'")
+    checkpointer = psutil.Process(pid)
+    checkpointer.suspend()
+    try:
+        region.instance(name, f"{name}-2", wait=False)
+        copy = folder / "instances" / f"{region.instances(name)[f'{name}-2']['DbiResourceId'].lower()}.new-"
+        eventually(lambda: is_at_work(copy), "the writer is being copied")
+        rds.delete_db_instance(DBInstanceIdentifier=f"{name}-2")
+        eventually(lambda: f"{name}-2" not in region.instances(name), "the reader is gone")
+        assert not is_at_work(copy)
+    finally:
+        checkpointer.resume()
+    assert region.ask(endpoint, "SELECT count(*) FROM t") == [(60000,)]
