@@ -6,7 +6,8 @@ S3 (moto) can't hold it: it keeps its objects in memory, and a backup has to out
     log/SEGMENT             a segment that a storage node has finished; copied once and never changed again
     log/SEGMENT.partial     the newest segment, as far as it is written; replaced by rename as it grows
     log/TIMELINE.history    where each timeline began
-    bases/NAME              a data directory on which no server ever runs; the first base is the template
+    bases/NAME              a data directory; the first base is the template. No server runs on it, except to
+                            move the only base of a large volume forward (`Archive.changing_base`)
     backup.json             the bases, and the time up to which the backup has every commit
 
 A file under its final name is complete; one with `.new-` in its name is left from an interrupted attempt.
@@ -18,7 +19,8 @@ import json
 import os
 import re
 import threading
-from collections.abc import Mapping
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field, replace
 from datetime import UTC, datetime
 from itertools import chain
@@ -28,7 +30,7 @@ from time import time
 from typing import Any
 
 from aurora_lab.cluster import connections, log_copies
-from aurora_lab.cluster.configuration import BUILT_IN_LIMITS, LOG_UNREADABLE, as_json, shell_quote
+from aurora_lab.cluster.configuration import BUILT_IN_LIMITS, as_json
 from aurora_lab.cluster.connections import WRONG_PASSWORD, AdminConnection
 from aurora_lab.cluster.layout import STANDBY_SIGNAL, copy_file, link, link_tree, own
 from aurora_lab.cluster.log_copies import HISTORY, PARTIAL, SEGMENT
@@ -82,6 +84,8 @@ class Archive:
         self.folder = folder
         self.log = folder / "log"
         self.lock = threading.RLock()
+        self.steady = threading.RLock()
+        """Held while a base's files are linked or changed. It is taken before any other lock."""
         self._contents: Contents | None = None
         self._written = 0.0
 
@@ -174,6 +178,14 @@ class Archive:
         with self.lock:
             self._write(replace(self.contents(), bases=self.contents().bases[:-1]))
 
+    def drop_bases(self, kept_bytes: int) -> None:
+        """Remove all bases, and all log but the newest, in which the next base may begin."""
+        with self.lock:
+            self._write(replace(self.contents(), bases=()))
+            if newest := self.segments()[-(kept_bytes >> 20) :]:
+                self._forget(min(newest, key=number))
+            self.prune(0.0)
+
     def new_base(self) -> Path:
         """An unused path for a base's data directory."""
         return self.folder / "bases" / token_hex(6)
@@ -189,6 +201,34 @@ class Archive:
         self.runtime.make_folder(self.folder / "bases")
         data.rename(target := self.new_base())
         (self.replace_bases if anew else self.add_base)(replace(base, data=str(target)))
+
+    @contextmanager
+    def changing_base(self, data: Path, at: float) -> Iterator[None]:
+        """Let a server replay log with no commit after `at` on a base. No image is made meanwhile.
+
+        The base can be restored whenever that server dies, or the machine: it flushes its files, as a standby
+        does, the log since its old beginning stays, and earlier moments are no longer offered.
+        """
+        with self.steady:
+            for file in [path for path in data.rglob("*") if path.is_file()]:
+                if file.name.startswith(".") or (
+                    file.parent.name == "pg_wal" and SEGMENT.fullmatch(file.name)
+                ):
+                    file.unlink()  # Left from an interrupted attempt, or log that the backup has anyway.
+                elif file.stat().st_nlink > 1:
+                    copy_file(file, file)  # Images keep the file as it is.
+            self.runtime.flush(data)
+            self.change_base(data, at=at)
+            yield
+
+    def change_base(self, data: Path, **fields: Any) -> None:
+        """Record something new about a base. Raises BackupError if it has been dropped."""
+        with self.lock:
+            found = self.contents()
+            if all(base.data != str(data) for base in found.bases):
+                raise BackupError("A base of the backup was dropped while it was being moved forward.")
+            bases = (replace(base, **fields) if base.data == str(data) else base for base in found.bases)
+            self._write(replace(found, bases=tuple(bases)))
 
     # Removing.
 
@@ -209,7 +249,9 @@ class Archive:
                 self._forget(bases[0].first_log)
             kept = {base.data for base in bases}
             for folder in self.folder.glob("bases/*"):
-                if str(folder) not in kept:
+                if folder.is_file():
+                    folder.unlink()  # the output of a server that has moved a base forward
+                elif str(folder) not in kept:
                     self.runtime.remove_tree(folder)
             for file in self.log.glob(".*.new-*"):
                 # A copy takes milliseconds, so the process that began this one is dead.
@@ -229,7 +271,7 @@ class Archive:
 
         Raises BackupError if the backup doesn't reach back to `until`.
         """
-        with self.lock:
+        with self.steady, self.lock:
             if target.exists():
                 return
             bases = [base for base in self.contents().bases if until is None or base.at <= until]
@@ -436,7 +478,10 @@ def image_of(folder: Path) -> Image:
 
 REPLAY_SECONDS = 120.0
 """How long a replay may stand still; it takes a second or so for 128 MB of log."""
+COPY_SECONDS = 900.0
+"""How long a base backup may take; that of a few GB takes minutes on a busy disk."""
 RECOVERY_SIGNAL = "recovery.signal"
+_STANDBY = {"hot_standby": "on", "synchronous_standby_names": ""}
 _NOT_REACHED = "recovery ended before configured recovery target was reached"
 _START = re.compile(r"START WAL LOCATION: .*\(file ([0-9A-F]{24})\)")
 
@@ -455,14 +500,15 @@ def restore(servers: Servers, image: Path, data: Path, until: float | None) -> S
     }
     if until is not None:
         settings["recovery_target_time"] = datetime.fromtimestamp(until, UTC).isoformat(" ")
-    spec = _prepare(servers, image, data, RECOVERY_SIGNAL, settings)
+    limits = _copy_base(servers, image, data)
+    spec = _prepare(servers, data, RECOVERY_SIGNAL, {**limits, **settings})
     try:
         return servers.runtime.start(spec, REPLAY_SECONDS)
     except ServerStartError:
         if until is None or _NOT_REACHED not in _said(spec):
             raise
     # Nothing was committed after `until`, so the log is replayed to its end.
-    return servers.runtime.start(_spec(servers, data, {**spec.settings, "recovery_target_time": ""}))
+    return servers.runtime.start(replace(spec, settings={**spec.settings, "recovery_target_time": ""}))
 
 
 def forward(servers: Servers, image: Path, data: Path, position: int) -> str:
@@ -470,10 +516,34 @@ def forward(servers: Servers, image: Path, data: Path, position: int) -> str:
 
     Returns the segment in which replay on it has to begin. Raises ServerStartError, ToolError, ClusterError.
     """
-    runtime = servers.runtime
-    settings = {"hot_standby": "on", "synchronous_standby_names": ""}
-    spec = _prepare(servers, image, data, STANDBY_SIGNAL, settings)
-    server, stands = runtime.start(spec, REPLAY_SECONDS), 0
+    limits = _copy_base(servers, image, data)
+    return _replay(servers, _prepare(servers, data, STANDBY_SIGNAL, {**limits, **_STANDBY}), position)
+
+
+def advance(servers: Servers, archive: Archive, data: Path, segments: Collection[str], at: float) -> None:
+    """Replay finished segments, which have no commit after `at`, on the base `data` itself.
+
+    Raises ServerStartError, ToolError, ClusterError, OSError.
+    """
+    end = max(segments, key=lambda name: (number(name), name))
+    limits = {name: str(value) for name, value in {**BUILT_IN_LIMITS, **archive.contents().limits}.items()}
+    with archive.changing_base(data, at):
+        require_version(servers.runtime, data)
+        for file in log_copies.files(archive.log):
+            if file.name in segments:
+                link(file, data / "pg_wal" / file.name)
+            elif HISTORY.fullmatch(file.name):
+                copy_file(file, data / "pg_wal" / file.name)
+        # A container sees only the folder that it is given, and the certificate lies in another one.
+        spec = _prepare(servers, data, STANDBY_SIGNAL, {**limits, **_STANDBY, "fsync": "on", "ssl": "off"})
+        first_log = _replay(servers, replace(spec, root=data.parent), log_copies.start_of(end, 1 << 20))
+        archive.change_base(data, first_log=first_log, end_log=end)
+
+
+def _replay(servers: Servers, spec: ServerSpec, position: int) -> str:
+    """Run a standby until it has replayed to `position`. Returns the segment in which the next replay begins."""
+    data = spec.data
+    server, stands = servers.runtime.start(spec, REPLAY_SECONDS), 0
     try:
 
         def replayed() -> bool:
@@ -496,7 +566,9 @@ def forward(servers: Servers, image: Path, data: Path, position: int) -> str:
         server.stop("fast")
         server.kill()
     (data / STANDBY_SIGNAL).unlink(missing_ok=True)
-    return redo_log(servers, data)
+    for segment in log_copies.finished(data / "pg_wal"):
+        segment.unlink()
+    return redo_log(servers, data, spec.root)
 
 
 def reached(servers: Servers, data: Path) -> tuple[int, int]:
@@ -511,13 +583,13 @@ def reached(servers: Servers, data: Path) -> tuple[int, int]:
     return timeline, (int(high, 16) << 32) + int(low, 16)
 
 
-def redo_log(servers: Servers, data: Path) -> str:
+def redo_log(servers: Servers, data: Path, root: Path | None = None) -> str:
     """The segment in which the last checkpoint begins: after a clean stop of a primary, the end of its log.
 
-    Raises ToolError, ClusterError.
+    `root`: the folder that `data` lies in, if not the cluster's. Raises ToolError, ClusterError.
     """
     control = servers.runtime.tool(
-        servers.layout.folder, "pg_controldata", "-D", str(data), env={"LC_ALL": "C"}
+        root or servers.layout.folder, "pg_controldata", "-D", str(data), env={"LC_ALL": "C"}
     )
     return control_value(control, "Latest checkpoint's REDO WAL file")
 
@@ -529,7 +601,8 @@ def base_backup(servers: Servers, instance: str, data: Path) -> str:
     """
     source = servers.primary_conninfo("backup", instance)
     options = ["--checkpoint=fast", "--wal-method=none", "--no-sync", "--no-manifest"]
-    servers.runtime.tool(servers.layout.folder, "pg_basebackup", "-D", str(data), "-d", source, *options)
+    command = ("pg_basebackup", "-D", str(data), "-d", source, *options)
+    servers.runtime.tool(servers.layout.folder, *command, seconds=COPY_SECONDS)
     found = _START.search((data / "backup_label").read_text(encoding="utf-8"))
     if found is None:
         raise ClusterError(f"The base backup of {instance} does not say where its log begins.")
@@ -550,32 +623,33 @@ def administrator(servers: Servers, server: Server) -> tuple[AdminConnection, bo
     return None
 
 
-def _prepare(
-    servers: Servers, image: Path, data: Path, signal: str, settings: Mapping[str, str]
-) -> ServerSpec:
-    """Copy an image's base, put its log beside it, and configure a server to replay it."""
-    runtime = servers.runtime
-    found = image_of(image)
+def _copy_base(servers: Servers, image: Path, data: Path) -> dict[str, str]:
+    """Copy an image's base, and link its log into it. Returns the LIMITS that a server needs to replay that."""
+    runtime, found = servers.runtime, image_of(image)
     require_version(runtime, image / "base")
+    runtime.copy_tree(image / "base", data)
     log = data.with_name(f"{data.name}.wal")
     runtime.remove_tree(log)
     log_copies.put_together(runtime, image / "log", log)
-    runtime.copy_tree(image / "base", data)
+    for file in log_copies.files(log):
+        # Histories stay with the volume, where pg_rewind may write them again.
+        put = copy_file if HISTORY.fullmatch(file.name) else Path.replace
+        put(file, data / "pg_wal" / file.name)
+    runtime.remove_tree(log)
+    return {name: str(value) for name, value in found.limits.items()}
+
+
+def _prepare(servers: Servers, data: Path, signal: str, settings: Mapping[str, str]) -> ServerSpec:
+    """Configure a server to replay the log in its own `pg_wal`."""
     for name in (STANDBY_SIGNAL, RECOVERY_SIGNAL, "postmaster.pid"):
         (data / name).unlink(missing_ok=True)
-    wanted = f"{shell_quote(log)}/%f"
-    # Only a missing file may end the replay: PostgreSQL would take a full disk for the end of the log.
-    command = f'test -f {wanted} || exit 1; cp {wanted} "%p" || exit {LOG_UNREADABLE}'
-    servers.write_configuration(data, restore_command=command)
-    runtime.write(data / signal, "")
-    limits = {name: str(value) for name, value in found.limits.items()}
-    return _spec(servers, data, {**limits, **settings})
-
-
-def _spec(servers: Servers, data: Path, settings: Mapping[str, str]) -> ServerSpec:
+    # Only a standby may go without a command.
+    servers.write_configuration(data, restore_command="exit 1" if signal == RECOVERY_SIGNAL else "")
+    servers.runtime.write(data / signal, "")
+    # The segments are links to those of the backup: the server must never reuse one for new log.
+    never_reused = {"wal_recycle": "off"}
     name = f"replay-{token_hex(6)}"
-    port = free_server_port()
-    return ServerSpec(name, servers.layout.folder, data, port, settings)
+    return ServerSpec(name, servers.layout.folder, data, free_server_port(), {**settings, **never_reused})
 
 
 def _said(spec: ServerSpec) -> str:

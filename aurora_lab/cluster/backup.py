@@ -7,13 +7,18 @@ separate server. A storage node removes log only after the backup has it (`Archi
     after enough log    a newer base is made, so that no restore has to replay for long
     then                bases and log are removed if only moments before the retention period need them
 
+A large volume has only one base: each further one would take its size again, for every 128 MB of log. When the
+backup has its most log, the oldest log is replayed on that base itself. So its backup takes the volume's size and
+1 GB, and a load costs one more replay, however large it is. Where copies share blocks, no volume counts as large.
+
 A base must have no log that the next writer may not know, as it may be with log that only a few storage nodes
 have: no log would lead from such a base to the new writer's timeline. So a base ends where four storage nodes
 have finished the log. An earlier release's base may have more; a later timeline shows it, and it is dropped.
 
 In two cases an instance's disk is read. What a volume's first writer wrote before the storage nodes followed
-is copied from its folder, once. And if log is missing because all storage nodes were lost, the next base is a
-base backup of an instance, a reader if there is one; then nothing earlier can be restored.
+is copied from its folder, once. And if log is missing, because all storage nodes were lost or one statement
+wrote far faster than they flush, the next base is a base backup of an instance, a reader if there is one; then
+nothing earlier can be restored.
 """
 
 from __future__ import annotations
@@ -21,24 +26,32 @@ from __future__ import annotations
 import logging
 import threading
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from time import monotonic, time
 
 from aurora_lab.cluster import archive as replay
 from aurora_lab.cluster import log_copies
-from aurora_lab.cluster.archive import Archive, BackupError, Base, number
+from aurora_lab.cluster.archive import MOST_LOG_BYTES, Archive, BackupError, Base, number, size_of
 from aurora_lab.cluster.log_copies import HISTORY, PARTIAL, SEGMENT
 from aurora_lab.cluster.quorum import NAMES, READ_QUORUM, WRITE_QUORUM, NoReadQuorumError
 from aurora_lab.cluster.servers import Servers
 from aurora_lab.cluster.storage_nodes import NodeRecords, StorageNodes
 from aurora_lab.cluster.types import ClusterError
+from aurora_lab.runtime.files import shares_blocks
 
 BASE_BYTES = 128 << 20
 """About how much log there is between two bases at most; replaying it takes a few seconds."""
+LARGE_BYTES = 512 << 20
+"""The size from which a base is no longer copied to make a newer one."""
+QUIET_BYTES, QUIET_SECONDS = 4 << 20, 2.0
+"""Where copies share blocks, so much log is worth a base after such a pause: then a clone has little to replay."""
 RETRY_SECONDS = 30.0
 """How long after a failure a base is tried again."""
+_TICK_SECONDS = 0.02
+_TOO_FEW = "A newer base of the backup has to wait: too few storage nodes have its log."
 
 log = logging.getLogger(__name__)
 
@@ -55,6 +68,9 @@ class Backup:
         self._not_before = 0.0
         self._judged_by = ""
         """The timeline history that the newest base was last compared with."""
+        self._measured: tuple[Base | None, int] = (None, 0)
+        """A base, and its bytes."""
+        self._shares: bool | None = None
 
     @property
     def _records(self) -> NodeRecords:
@@ -99,10 +115,10 @@ class Backup:
             return
         if until is None or until > self.archive.contents().latest:
             self.take(writer)
-        if self._gap():
-            self.make_base()
-        with self._taking:
-            self.archive.export(target, until)
+        with self.archive.steady:
+            self._close_gap()
+            with self._taking:
+                self.archive.export(target, until)
 
     def tend(self, earliest: float) -> None:
         """Make a newer base if one is due, and remove bases and log that no restore from `earliest` on needs.
@@ -111,11 +127,10 @@ class Backup:
         """
         if not self._servers.layout.folder.exists():
             return
-        bases = self.archive.contents().bases
-        due = not bases or self.archive.log_bytes(bases[-1].end_log) > BASE_BYTES or self._gap()
+        due = self._due()
         if due and monotonic() > self._not_before and self._records.epoch():
             self._not_before = monotonic() + RETRY_SECONDS
-            self.make_base()
+            due()
             self._not_before = 0.0
         self.archive.prune(earliest)
 
@@ -124,14 +139,75 @@ class Backup:
 
         Raises BackupError, ClusterError, ToolError, ServerStartError.
         """
-        layout = self._servers.layout
-        self._servers.sweep(*layout.rubbish(layout.volume / "base"))
         if self._gap():
-            self._base_of_instance()
+            self._close_gap()
         else:
+            self._sweep()
             self._base_of_log()
 
     # Helpers.
+
+    def _due(self) -> Callable[[], None] | None:
+        """The way in which a newer base has to be made now, if any."""
+        bases = self.archive.contents().bases
+        if not bases or self._gap():
+            return self._close_gap
+        behind = self.archive.log_bytes(bases[-1].end_log)
+        if behind > QUIET_BYTES and self._shares_blocks():
+            return self.make_base if behind > BASE_BYTES or self._is_quiet() else None
+        if behind <= BASE_BYTES:
+            return None
+        # Other clusters need the template as it is.
+        own = Path(bases[-1].data).is_relative_to(self.archive.folder)
+        if not own or self._bytes_of(bases[-1]) < LARGE_BYTES:
+            return self.make_base
+        # With that much log, `prune` removes all earlier bases.
+        return self._advance if behind > MOST_LOG_BYTES and len(bases) == 1 else None
+
+    def _close_gap(self) -> None:
+        """Take a base from an instance if log is missing, unless another thread has just done so."""
+        with self.archive.steady:
+            if self._gap():
+                self._sweep()
+                self._base_of_instance()
+
+    def _sweep(self) -> None:
+        layout = self._servers.layout
+        self._servers.sweep(*layout.rubbish(layout.volume / "base"))
+
+    def _shares_blocks(self) -> bool:
+        if self._shares is None:
+            self._shares = shares_blocks(self.archive.folder)
+        return self._shares
+
+    def _is_quiet(self) -> bool:
+        """Whether no log has come for a while; any that does changes the names in its folder."""
+        return time() - self.archive.log.stat().st_mtime > QUIET_SECONDS
+
+    def _bytes_of(self, base: Base) -> int:
+        if self._measured[0] != base:
+            self._measured = base, sum(map(size_of, Path(base.data).rglob("*")))
+        return self._measured[1]
+
+    def _advance(self) -> None:
+        """Move the only base forward, so that a quarter less than the most log is left."""
+        archive, layout = self.archive, self._servers.layout
+        (base,) = archive.contents().bases
+        last = number(self._end_that_stays(archive.log)) - (MOST_LOG_BYTES * 3 // 4 >> 20)
+        if last <= number(base.end_log):
+            raise BackupError(_TOO_FEW)
+        segments = {name for name in archive.segments() if number(name) <= last}
+        # A segment is copied when it is finished, so its file is newer than its commits, give or take a tick.
+        at = max(base.at, *((archive.log / name).stat().st_mtime + _TICK_SECONDS for name in segments))
+        birth = layout.birth()
+        if birth is not None and birth.first_log:
+            layout.set_birth(
+                replace(birth, first_log="")
+            )  # After an upgrade, readers are made from the base.
+        for server in self._servers.runtime.strays(archive.folder, ()):
+            server.kill()
+        replay.advance(self._servers, archive, Path(base.data), segments, at)
+        log.info("the base of the backup was moved forward to %s", max(segments))
 
     def _gap(self) -> bool:
         with self._taking:
@@ -174,7 +250,7 @@ class Backup:
         count = Counter(file.name for node in NAMES for file in log_copies.finished(self._nodes.copy(node)))
         have = [file.name for file in log_copies.finished(copies) if count[file.name] >= WRITE_QUORUM]
         if not have:
-            raise BackupError("A newer base of the backup has to wait: too few storage nodes have its log.")
+            raise BackupError(_TOO_FEW)
         return have[-1]
 
     def _copy_finished(self, copy: Path) -> None:
@@ -207,7 +283,7 @@ class Backup:
         runtime.make_folder(work)
         try:
             image = work / "image"
-            with self._taking:
+            with archive.steady, self._taking:
                 archive.export(image, None)
             end = self._end_that_stays(image / "log")
             for file in log_copies.files(image / "log"):
@@ -227,6 +303,10 @@ class Backup:
         if not running:
             raise BackupError("Log is missing from the backup, and there is no instance to take a base from.")
         source = next((name for name in running if layout.is_standby(name)), running[0])
+        bases = self.archive.contents().bases
+        if bases and self._bytes_of(bases[-1]) >= LARGE_BYTES:
+            # No restore uses it any more, and the disk needn't have room for both.
+            self.archive.drop_bases(BASE_BYTES)
         work = layout.new(layout.volume / "base")
         try:
             first_log = replay.base_backup(servers, source, work)

@@ -8,7 +8,9 @@ from __future__ import annotations
 
 import hashlib
 import os
+import re
 import secrets
+import struct
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from itertools import chain
@@ -275,9 +277,12 @@ def _fill(
 
 # The size of a volume's own data: the pages in which a clone differs from its source (FACTS 11.8, 11.9).
 #
-# When a clone is made, a fingerprint of each of its 8 KB pages is kept. Its volume then counts the pages that are
+# When a clone is made, a fingerprint of its 8 KB pages is kept. Its volume then counts the pages that are
 # different or new: those that copy-on-write storage would have had to copy. PostgreSQL also changes pages when it
 # first reads newly committed rows (hint bits); they count too, unless VACUUM (FREEZE) came before.
+#
+# A page of a table or an index begins with the log position of its last change, so those aren't read for the
+# fingerprint. Other pages have digests, and so have all pages of an earlier release's clones.
 #
 # The space on this machine's disk is another matter. If the file system can share blocks between files (reflinks:
 # Btrfs, XFS), a new clone is as cheap as on Aurora. Elsewhere its files are copied in full, because PostgreSQL
@@ -288,14 +293,20 @@ _DIGEST = 8
 _FOLDERS = ("base", "global", "pg_xact", "pg_multixact")
 """The folders of a data directory that belong to the volume; the rest is an instance's own."""
 _NOT = ("pg_internal.init", "pg_control", "pg_filenode.map", "PG_VERSION")
+_RELATION = re.compile(r"(base/\d+|global)/\d+(\.\d+)?")
+_POSITION = struct.Struct("=II")
 _Stamp = tuple[int, int]
 
 
-def fingerprint(data: Path) -> dict[str, str]:
-    """The digests of all pages, joined, by file."""
+def fingerprint(data: Path, position: int) -> dict[str, str]:
+    """By file: the `position` in the log, its time and its size for a table or an index; else its pages' digests."""
     found = {}
     for name in _files(data):
-        found[name] = b"".join(_digests(data / name)).hex()
+        if _RELATION.fullmatch(name):
+            state = (data / name).stat()
+            found[name] = f"{position} {state.st_mtime_ns} {state.st_size}"
+        else:
+            found[name] = b"".join(_digests(data / name)).hex()
     return found
 
 
@@ -304,7 +315,7 @@ class Pages:
 
     def __init__(self, fork: dict[str, str] | None) -> None:
         """`fork`: the fingerprint of a clone when it was made; None if nothing is shared."""
-        self._fork = {name: bytes.fromhex(digests) for name, digests in fork.items()} if fork else None
+        self._fork = fork or None
         self._known: dict[str, tuple[_Stamp, int]] = {}
 
     @property
@@ -324,14 +335,24 @@ class Pages:
                 stamp = (state.st_mtime_ns, state.st_size)
                 known = self._known.get(name)
                 if known is None or known[0] != stamp:
-                    known = self._known[name] = (stamp, self._own(self._fork.get(name, b""), data / name))
+                    known = self._known[name] = (
+                        stamp,
+                        self._own(self._fork.get(name, ""), data / name, stamp),
+                    )
             except FileNotFoundError:  # dropped meanwhile
                 continue
             total += known[1]
         return total
 
     @staticmethod
-    def _own(before: bytes, file: Path) -> int:
+    def _own(at_first: str, file: Path, stamp: _Stamp) -> int:
+        if " " in at_first:
+            position, changed, size = map(int, at_first.split())
+            if stamp == (changed, size):
+                return 0
+            pages = enumerate(_pages(file))
+            return PAGE * sum(number * PAGE >= size or _changed_at(page) > position for number, page in pages)
+        before = bytes.fromhex(at_first)
         at_fork = [before[start : start + _DIGEST] for start in range(0, len(before), _DIGEST)]
         own = 0
         for number, digest in enumerate(_digests(file)):
@@ -348,10 +369,19 @@ def _files(data: Path) -> Iterator[str]:
             yield from [f"{here}/{name}" for name in names if name[0] != "t" and name not in _NOT]
 
 
-def _digests(file: Path) -> Iterator[bytes]:
+def _pages(file: Path) -> Iterator[bytes]:
     with file.open("rb") as opened:
         while page := opened.read(PAGE):
-            yield hashlib.blake2b(page, digest_size=_DIGEST).digest()
+            yield page
+
+
+def _digests(file: Path) -> Iterator[bytes]:
+    return (hashlib.blake2b(page, digest_size=_DIGEST).digest() for page in _pages(file))
+
+
+def _changed_at(page: bytes) -> int:
+    high, low = _POSITION.unpack_from(page.ljust(_POSITION.size, b"\0"))
+    return int(high << 32 | low)
 
 
 # Makes a volume from an image: all of it, or as it was at a moment (FACTS 11.2, 11.3).
@@ -388,6 +418,7 @@ def restore_volume(
                 secret = verifier(connection, REPLICATION_USER, replication)
                 command = sql.SQL("ALTER ROLE {} PASSWORD {}")
                 connection.execute(command.format(sql.Identifier(REPLICATION_USER), sql.Literal(secret)))
+            ((position,),) = connection.execute("SELECT (pg_current_wal_insert_lsn() - '0/0')::bigint")
     finally:
         server.stop("fast")
         server.kill()
@@ -406,8 +437,8 @@ def restore_volume(
     else:
         layout.set_birth(Birth(template, "", master, database, replication))
     if source.clone:
-        layout.set_fork(fingerprint(making))
-    servers.sweep(making.with_name(f"{making.name}.wal"), making.with_name(f"{making.name}.log"))
+        layout.set_fork(fingerprint(making, position))
+    servers.sweep(making.with_name(f"{making.name}.log"))
     runtime.flush(making)
     making.rename(layout.seed)
 

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import contextlib
+import fcntl
 import os
 import secrets
 import shutil
 import subprocess
 import sys
+import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from functools import cache
@@ -22,6 +24,8 @@ NOBODY = 65534
 ONE_BUFFER = {"MALLOC_MMAP_MAX_": "0", "MALLOC_TRIM_THRESHOLD_": str(8 << 20)}
 """Makes glibc reuse the memory into which cp reads a file. A data directory has a thousand small files: with
 new memory for each, cp takes a third longer."""
+_FICLONE = 0x40049409
+"""Linux's request for a reflink; Python names it from 3.12 on."""
 
 
 class Identity(TypedDict, total=False):
@@ -169,6 +173,18 @@ class ServerFiles:
         if "unrecognized option" in done.stderr or "invalid option" in done.stderr:
             return False
         raise OSError(done.stderr.strip().splitlines()[-1] if done.stderr.strip() else "cp failed")
+
+
+def shares_blocks(folder: Path) -> bool:
+    """Whether copies in a folder are reflinks (Btrfs, XFS), which take next to no time and space."""
+    if sys.platform != "linux":
+        return False
+    try:
+        with tempfile.TemporaryFile(dir=folder) as one, tempfile.TemporaryFile(dir=folder) as other:
+            fcntl.ioctl(other, _FICLONE, one.fileno())
+    except OSError:
+        return False
+    return True
 
 
 def _flush(path: Path) -> None:

@@ -2,16 +2,32 @@
 
 from __future__ import annotations
 
+import hashlib
 import os
+import struct
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import Any
 
 import pytest
 
+from aurora_lab.cluster import archive as replay
+from aurora_lab.cluster import backup
 from aurora_lab.cluster.archive import Archive, BackupError, Base, number
 from aurora_lab.cluster.mysql.backup import MySqlArchive
-from aurora_lab.cluster.types import Source
-from small_cluster import DATABASE, MASTER, Ground, SmallCluster, forget_log, until, wait_until_all_have
+from aurora_lab.cluster.types import ClusterError, Source
+from aurora_lab.cluster.volume import PAGE, Pages, fingerprint
+from aurora_lab.runtime.base import ServerStartError
+from small_cluster import (
+    DATABASE,
+    MASTER,
+    Ground,
+    SmallCluster,
+    forget_log,
+    until,
+    wait_until_all_have,
+)
 
 
 def restored(ground: Ground, cluster: SmallCluster, image: Path, moment: float | None = None) -> list[int]:
@@ -239,3 +255,153 @@ def test_a_backup_has_four_copies_of_the_volume_at_most(
         log = "" if each == set_back and kind is MySqlArchive else f"{each:024}"
         archive.add_base(Base(str(data), f"{each:024}", log, 1000.0 + each))
     assert [int(base.first_log) for base in archive.contents().bases] == kept
+
+
+def write_segments(cluster: SmallCluster, *numbers: int) -> float:
+    """Add each number to `t` in a segment of its own, and back that up. Returns a moment after the last."""
+    with cluster.plane.connect(cluster.one.resource_id) as administrator:
+        for each in numbers:
+            cluster.ask(cluster.one, f"CREATE TABLE IF NOT EXISTS t (i int); INSERT INTO t VALUES ({each})")
+            administrator.execute("CHECKPOINT")
+            administrator.execute("SELECT pg_switch_wal()")
+    wait_until_all_have(cluster, cluster.one)
+    cluster.plane.watch.tend(60.0)
+    return time.time()
+
+
+def rows_of(ground: Ground, cluster: SmallCluster, image: Path, moment: float | None = None) -> list[int]:
+    with ground.heir(cluster) as other:
+        other.plane.restore_volume(Source(image, moment), MASTER, DATABASE)
+        other.plane.start_writer(other.one)
+        return [row[0] for row in other.ask(other.one, "SELECT i FROM t ORDER BY i")]
+
+
+def content(folder: Path) -> dict[Path, int]:
+    return {file: hash(file.read_bytes()) for file in folder.rglob("*") if file.is_file()}
+
+
+@pytest.mark.ci("long scenes", unless="aurora_lab/cluster/")
+def test_a_large_volume_has_one_base_that_moves_forward(
+    cluster: SmallCluster, embedded_ground: Ground, image: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for name, value in (("BASE_BYTES", 1 << 20), ("LARGE_BYTES", 0), ("MOST_LOG_BYTES", 4 << 20)):
+        monkeypatch.setattr(backup, name, value)
+    monkeypatch.setattr(replay, "MOST_LOG_BYTES", 4 << 20)
+    monkeypatch.setattr(backup, "shares_blocks", lambda _folder: False)
+    cluster.start()
+    plane, archive = cluster.plane, cluster.plane.backup.archive
+    write_segments(cluster, 1, 2)
+    plane.backup.tend(0.0)
+    first = archive.contents().bases[-1]
+    plane.export(image / "before")
+    before = content(image / "before")
+    write_segments(cluster, 3, 4, 5)
+    plane.backup.tend(0.0)
+    assert archive.contents().bases == (first,), "no second copy, and no log is given up yet"
+    too_early = write_segments(cluster, 6)
+    write_segments(cluster, 7)
+    moment = write_segments(cluster, 8, 9)
+    write_segments(cluster, 10)
+
+    def die(servers: object, server: object) -> None:
+        if (found := administrator(servers, server)) is not None:
+            found[0].close()
+        server.kill()
+
+    administrator = replay.administrator
+    with monkeypatch.context() as patch:
+        patch.setattr(replay, "administrator", die)
+        with pytest.raises(ClusterError, match="has ended"):
+            plane.backup.tend(0.0)
+    plane.export(image / "interrupted")
+    cluster.new_plane().backup.tend(0.0)
+    archive = Archive(cluster.runtime, archive.folder)
+    (moved,) = archive.contents().bases
+    assert [Path(moved.data)] == list((archive.folder / "bases").iterdir()) == [Path(first.data)]
+    assert archive.log_bytes(moved.end_log) == 3 << 20
+    assert archive.log_bytes() <= 5 << 20
+    assert too_early < moved.at < moment
+    with pytest.raises(BackupError, match="does not reach back"):
+        archive.export(image / "never", too_early)
+    archive.export(image / "after", None)
+    assert rows_of(embedded_ground, cluster, image / "after", moved.at)[:7] == list(range(1, 8))
+    assert rows_of(embedded_ground, cluster, image / "after", moment) == list(range(1, 10))
+    assert rows_of(embedded_ground, cluster, image / "interrupted") == list(range(1, 11))
+    assert rows_of(embedded_ground, cluster, image / "before") == [1, 2]
+    assert content(image / "before") == before, "neither the base's server nor a restore writes to an image"
+
+
+def test_a_large_base_that_no_log_leads_on_from_goes_before_the_next_comes(
+    cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(backup, "LARGE_BYTES", 0)
+    cluster.start()
+    plane, archive = cluster.plane, cluster.plane.backup.archive
+    write_segments(cluster, 1, 2)
+    plane.backup.make_base()
+    forget_log(cluster, cluster.one)
+    plane.watch.tend(60.0)
+    copy, meanwhile = replay.base_backup, []
+
+    def base_backup(*asked: Any) -> str:
+        meanwhile.append((archive.window(), list(archive.folder.glob("bases/*"))))
+        return copy(*asked)
+
+    monkeypatch.setattr(replay, "base_backup", base_backup)
+    plane.backup.tend(0.0)
+    assert meanwhile == [(None, [])]
+    assert not archive.gap()
+
+
+def test_where_copies_share_blocks_a_base_follows_a_pause(
+    cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(backup, "QUIET_BYTES", 1 << 20)
+    monkeypatch.setattr(backup, "QUIET_SECONDS", 3600.0)
+    monkeypatch.setattr(backup, "shares_blocks", lambda _folder: True)
+    cluster.start()
+    archive = cluster.plane.backup.archive
+    write_segments(cluster, 1, 2, 3)
+    cluster.plane.backup.tend(0.0)
+    assert len(archive.contents().bases) == 1
+    os.utime(archive.log, (0, 0))
+    cluster.plane.backup.tend(0.0)
+    newest = archive.contents().bases[-1]
+    assert archive.log_bytes(newest.end_log) == 0
+    assert not list(Path(newest.data).glob("pg_wal/0*")), "the log is in the backup once"
+
+
+def test_a_base_that_is_being_made_can_be_abandoned(cluster: SmallCluster) -> None:
+    cluster.start()
+    plane, archive = cluster.plane, cluster.plane.backup.archive
+    write_segments(cluster, 1, 2)
+    endless = archive.log / archive.segments()[-2]
+    endless.unlink()
+    os.mkfifo(endless)  # Its reader waits for good.
+    endless.chmod(0o666)
+    with ThreadPoolExecutor(1) as threads:
+        making = threads.submit(plane.backup.make_base)
+        until(lambda: cluster.runtime.strays(plane.layout.volume, ()), "a server replays")
+        until(lambda: plane.abandon() or making.done(), "it has ended")
+        assert isinstance(making.exception(), (ClusterError, ServerStartError, OSError))
+    assert not cluster.runtime.strays(plane.layout.volume, ())
+    assert len(archive.contents().bases) == 1
+    assert cluster.value(cluster.one, "SELECT count(*) FROM t") == 2
+
+
+def test_a_clone_counts_pages_by_their_place_in_the_log(tmp_path: Path) -> None:
+    def pages(*positions: int) -> bytes:
+        return b"".join(struct.pack("=II", 0, position).ljust(PAGE, b"x") for position in positions)
+
+    table, free_space = tmp_path / "base/5/16400", tmp_path / "base/5/16400_fsm"
+    table.parent.mkdir(parents=True)
+    table.write_bytes(pages(10, 20, 30))
+    free_space.write_bytes(pages(0, 0))
+    os.utime(table, (0, 0))
+    fork = fingerprint(tmp_path, 30)
+    digests = (hashlib.blake2b(pages(each), digest_size=8).hexdigest() for each in (10, 20, 30))
+    of_earlier_release = {**fork, "base/5/16400": "".join(digests)}
+    assert Pages(fork).used(tmp_path) == Pages(of_earlier_release).used(tmp_path) == 0
+    table.write_bytes(pages(10, 31, 30, 0))
+    free_space.write_bytes(pages(0) + bytes(PAGE))
+    assert Pages(fork).used(tmp_path) == Pages(of_earlier_release).used(tmp_path) == 3 * PAGE
