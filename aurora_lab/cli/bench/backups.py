@@ -1,72 +1,155 @@
-"""Measures the time and disk space of a snapshot, a restore and a clone."""
+"""Measures the time and disk space of a load, a snapshot, a restore, a clone, and of deleting one too early."""
 
 from __future__ import annotations
 
 import shutil
 import subprocess
+import threading
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
+from statistics import median
+from time import monotonic, sleep
 from typing import TYPE_CHECKING, Any
 
-from aurora_lab.cli.bench.region import MEBIBYTE, Row, seconds_of
+from aurora_lab.cli.bench.region import MEBIBYTE, ROUNDS, Row, seconds_of
 from aurora_lab.programs.cluster import ProgramCluster
+from aurora_lab.runtime.files import ServerFiles, ServerUser, shares_blocks
 from aurora_lab.runtime.patience import until
 
 if TYPE_CHECKING:
     from aurora_lab.cli.bench.region import Bench
 
 ROWS = 120_000
-"""Rows of the table: about 100 MB of table and log."""
-DEADLINE_SECONDS = 120.0
+"""Rows of the table: about 80 MB."""
+LARGE_ROWS = 4_600_000
+"""About 3 GB."""
+DEADLINE_SECONDS = 600.0
+REST_SECONDS, SHARING_REST_SECONDS = 4.0, 14.0
+"""For how long a disk at rest hasn't changed. Where copies share blocks, a base follows within 12 s of a load."""
 _LOOK_SECONDS = 0.01
-_FILL = f"CREATE TABLE big AS SELECT i, repeat(md5(i::text), 20) AS t FROM generate_series(1, {ROWS}) AS i"
+_FILL = "CREATE TABLE big AS SELECT i, repeat(md5(i::text), 20) AS t FROM generate_series(1, %d) AS i"
+_COPY = "a plain copy of its files, flushed"
 
 
 def measure(bench: Bench) -> list[Row]:
     """Measure them one after the other, on a cluster of one instance."""
-    rds, data, restored, cloned = bench.rds, bench.home.data, bench.new(), bench.new()
+    with bench.for_now(1) as cluster:
+        _load(cluster, ROWS)
+        rows = _copies(bench, cluster, ROUNDS)
+    if bench.large:
+        with bench.for_now(1) as cluster:
+            most, size = _load(cluster, LARGE_ROWS) / MEBIBYTE, _size(cluster) / MEBIBYTE
+            what = "disk at the worst moment of a load and its VACUUM"
+            rows.append(Row(what, most, "MiB", size, "the volume", "at most 3 x", most <= 3 * size))
+            rows += _copies(bench, cluster, 1)
+    return rows
+
+
+def _load(cluster: ProgramCluster, rows: int) -> int:
+    """Fill a table, and wait until the disk is at rest. Returns the most bytes that the region had meanwhile."""
+    loaded = threading.Event()
+    rest = SHARING_REST_SECONDS if shares_blocks(cluster.home.data) else REST_SECONDS
+
+    def watch() -> int:
+        sizes, since = [0], monotonic()
+        while monotonic() - since < rest:
+            sizes.append(_disk(cluster.home.data))
+            if abs(sizes[-1] - sizes[-2]) > MEBIBYTE or not loaded.is_set():
+                since = monotonic()
+            sleep(0.5)
+        return max(sizes)
+
+    with ThreadPoolExecutor(1) as threads:
+        most = threads.submit(watch)
+        try:
+            with cluster.connect() as connection:
+                connection.execute((_FILL % rows).encode())
+                # Autovacuum would do it within a minute. It writes the whole table to the log once more.
+                connection.execute("VACUUM big")
+        finally:
+            loaded.set()
+        return most.result()
+
+
+def _copies(bench: Bench, cluster: ProgramCluster, rounds: int) -> list[Row]:
+    """A snapshot of a cluster, and the medians of its restores and clones, each in turn with the floor."""
+    rds, data, size = bench.rds, bench.home.data, _size(cluster) / MEBIBYTE
 
     def take_snapshot() -> None:
         rds.create_db_cluster_snapshot(DBClusterSnapshotIdentifier="bench", DBClusterIdentifier=cluster.name)
         until(lambda: _snapshot(rds) == "available", "it is available", DEADLINE_SECONDS, _LOOK_SECONDS)
 
-    def restore() -> None:
+    def restore(new: ProgramCluster) -> None:
         rds.restore_db_cluster_from_snapshot(
-            DBClusterIdentifier=restored.name, SnapshotIdentifier="bench", Engine="aurora-postgresql"
+            DBClusterIdentifier=new.name, SnapshotIdentifier="bench", Engine="aurora-postgresql"
         )
-        restored.wait()
 
-    def clone() -> None:
+    def clone(new: ProgramCluster) -> None:
         rds.restore_db_cluster_to_point_in_time(
-            DBClusterIdentifier=cloned.name,
+            DBClusterIdentifier=new.name,
             SourceDBClusterIdentifier=cluster.name,
             RestoreType="copy-on-write",
             UseLatestRestorableTime=True,
         )
-        cloned.wait()
 
-    with bench.for_now(1) as cluster:
-        with cluster.connect() as connection:
-            connection.execute(_FILL.encode())
-        files, copy = _folder(cluster) / "instances", data / "copied"
-        # The log isn't part of the volume.
-        size = _disk(files) - sum(_disk(log) for log in files.glob("*/pg_wal"))
-        no_log = shutil.ignore_patterns("pg_wal")
-        floor = seconds_of(lambda: shutil.copytree(files, copy, ignore=no_log, copy_function=_copy_if_there))
-        shutil.rmtree(copy)
-        of, floor_is = f"a volume of {size / MEBIBYTE:.0f} MiB", "a plain copy of its files"
-        rows = [
-            Row(f"snapshot of {of}", seconds_of(take_snapshot), "s", floor, floor_is),
-            Row("the same, disk", _own_files(bench.home.bucket / "snapshots") / MEBIBYTE, "MiB"),
-            Row(f"restore of {of} from a snapshot", seconds_of(restore), "s", floor, floor_is),
-            Row(f"clone of {of}", seconds_of(clone), "s", floor, floor_is),
-            Row("the same, disk of this machine", _disk(_folder(cloned)) / MEBIBYTE, "MiB"),
-        ]
+    def made_by(begin: Callable[[ProgramCluster], None]) -> tuple[ProgramCluster, float]:
+        new, began = bench.new(), monotonic()
+        begin(new)
+        rds.get_waiter("db_cluster_available").wait(
+            DBClusterIdentifier=new.name, WaiterConfig={"Delay": 0, "MaxAttempts": 30}
+        )
+        return new, monotonic() - began
+
+    snapshot = seconds_of(take_snapshot)
+    snapshot_disk = _own_files(bench.home.bucket / "snapshots") / MEBIBYTE
+    shares, figures = shares_blocks(data), []
+    for _ in range(rounds):
+        copy = _plain_copy(cluster)
+        restored, restoring = made_by(restore)
+        deleting = seconds_of(restored.delete)
+        free = shutil.disk_usage(data).free
+        cloned, cloning = made_by(clone)
+        # Only the file system knows which blocks are shared; but its figure includes other programs' files.
+        taken = free - shutil.disk_usage(data).free if shares else _own_files(_folder(cloned))
         counted = int(cloned.status()["volume"]["bytes_used"])
-        restored.delete()
         cloned.delete()
+        restore(unwanted := bench.new())
+        sleep(restoring / 4)
+        early = seconds_of(unwanted.delete)
+        figures.append((copy, restoring, cloning, taken / MEBIBYTE, counted / MEBIBYTE, deleting, early))
     rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier="bench")
-    return [*rows, Row("the same, as its volume counts", counted / MEBIBYTE, "MiB")]
+    copy, restoring, cloning, disk, own, deleting, early = map(median, zip(*figures, strict=True))
+    of, twice = f"a volume of {size:.0f} MiB", "at most 2 x"
+    little = ("at most 0.10", disk <= size / 10) if shares else ("", None)
+    soon = ("at most 1 s more", early <= deleting + 1)
+    return [
+        Row(f"snapshot of {of}", snapshot, "s", copy, _COPY),
+        Row("the same, disk", snapshot_disk, "MiB"),
+        Row(f"restore of {of} from a snapshot", restoring, "s", copy, _COPY, twice, restoring <= 2 * copy),
+        Row(f"clone of {of}", cloning, "s", copy, _COPY, twice, cloning <= 2 * copy),
+        Row("the same, disk of this machine", disk, "MiB", size, "the volume", *little),
+        Row("the same, as its volume counts", own, "MiB"),
+        Row("deleting a cluster that is being restored", early, "s", deleting, "one that is restored", *soon),
+    ]
+
+
+def _plain_copy(cluster: ProgramCluster) -> float:
+    """Seconds to copy the volume's files. A restored volume has to outlast a power cut, so they are flushed."""
+    copy, no_log = cluster.home.data / "copied", shutil.ignore_patterns("pg_wal")
+    began = monotonic()
+    shutil.copytree(_folder(cluster) / "instances", copy, ignore=no_log, copy_function=_copy_if_there)
+    ServerFiles(ServerUser.current()).flush(copy)
+    took = monotonic() - began
+    shutil.rmtree(copy)
+    return took
+
+
+def _size(cluster: ProgramCluster) -> int:
+    """The bytes of the volume, of which the log is no part."""
+    files = _folder(cluster) / "instances"
+    return _disk(files) - sum(_disk(log) for log in files.glob("*/pg_wal"))
 
 
 def _folder(cluster: ProgramCluster) -> Path:
@@ -92,6 +175,6 @@ def _own_files(folder: Path) -> int:
 
 
 def _disk(folder: Path) -> int:
-    """Disk space in bytes. Blocks that files share by reflinks count for each file."""
+    """Disk space in bytes. A file with several hard links counts once; blocks shared by reflinks, for each file."""
     done = subprocess.run(["du", "-sk", str(folder)], capture_output=True, text=True, check=False)
     return int(done.stdout.split()[0]) * 1024

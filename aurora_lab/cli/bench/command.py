@@ -30,7 +30,7 @@ PARTS = (
     "drill",
 )
 """The keys of `MEASUREMENTS`."""
-ON_DISK = frozenset({"volume"})
+ON_DISK = frozenset({"volume", "backups"})
 """Parts that wait for flushes or fill a disk. The others run in memory, where that is possible."""
 
 
