@@ -115,7 +115,7 @@ def test_a_region_that_dies_meanwhile_goes_on(cluster: SmallCluster, monkeypatch
     cluster.ask(cluster.one, "CREATE TABLE told AS SELECT 7 AS n")
     cluster.plane.watch.tend(60.0)
     lose_power(cluster, 7)
-    for step in ("rebuilding.make_standby", "_open", "power_cut.settle"):
+    for step in ("make_standby", "_open", "power_cut.settle"):
         with monkeypatch.context() as dying:
             dying.setattr(f"aurora_lab.cluster.promotion.{step}", died)
             with pytest.raises(KilledError):
