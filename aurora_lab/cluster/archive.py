@@ -3,7 +3,7 @@
 The folder stands for Aurora's own S3 bucket, which isn't in the account, so no S3 client lists it. The lab's
 S3 (moto) can't hold it: it keeps its objects in memory, and a backup has to outlive the region's process.
 
-    log/SEGMENT             a segment that a storage node has finished; copied once and never changed again
+    log/SEGMENT             a segment that a storage node has finished; it never changes again
     log/SEGMENT.partial     the newest segment, as far as it is written; replaced by rename as it grows
     log/TIMELINE.history    where each timeline began
     bases/NAME              a data directory; the first base is the template. No server runs on it, except to
@@ -142,6 +142,11 @@ class Archive:
         target = self.log / source.name
         if not target.exists():
             copy_file(source, target)
+
+    def link_segment(self, source: Path) -> None:
+        """Keep a segment that is flushed, and never written to again."""
+        if not self.has(source):
+            link(source, self.log / source.name)
 
     def add_partial(self, name: str, content: bytes, owner: os.stat_result) -> None:
         """Store the unfinished newest segment. `owner`: the original's owner and full size."""

@@ -3,7 +3,7 @@
 An instance is only asked which storage node is furthest. Newer bases are made by replaying the log on a
 separate server. A storage node removes log only after the backup has it (`Archive.has`).
 
-    each second         new log is copied: finished segments once, the newest segment as far as it is written
+    each second         finished segments are linked; the newest one is copied as far as it is written
     after enough log    a newer base is made, so that no restore has to replay for long
     then                bases and log are removed if only moments before the retention period need them
 
@@ -46,6 +46,8 @@ BASE_BYTES = 128 << 20
 """About how much log there is between two bases at most; replaying it takes a few seconds."""
 LARGE_BYTES = 512 << 20
 """The size from which a base is no longer copied to make a newer one."""
+STEP_BYTES = 512 << 20
+"""The most log that is replayed on a base at once: until that is done, the disk has both, and snapshots wait."""
 QUIET_BYTES, QUIET_SECONDS = 4 << 20, 2.0
 """Where copies share blocks, so much log is worth a base after such a pause: then a clone has little to replay."""
 RETRY_SECONDS = 30.0
@@ -194,10 +196,11 @@ class Backup:
         archive, layout = self.archive, self._servers.layout
         (base,) = archive.contents().bases
         last = number(self._end_that_stays(archive.log)) - (MOST_LOG_BYTES * 3 // 4 >> 20)
+        last = min(last, number(base.end_log) + (STEP_BYTES >> 20))
         if last <= number(base.end_log):
             raise BackupError(_TOO_FEW)
         segments = {name for name in archive.segments() if number(name) <= last}
-        # A segment is copied when it is finished, so its file is newer than its commits, give or take a tick.
+        # A segment's file is newer than its commits, give or take a tick.
         at = max(base.at, *((archive.log / name).stat().st_mtime + _TICK_SECONDS for name in segments))
         birth = layout.birth()
         if birth is not None and birth.first_log:
@@ -257,7 +260,10 @@ class Backup:
         """Add a storage node's finished segments and timeline histories to the backup."""
         with suppress(FileNotFoundError):  # The node is just being rebuilt or trimmed.
             for file in sorted(copy.iterdir()):
-                if SEGMENT.fullmatch(file.name) or HISTORY.fullmatch(file.name):
+                if SEGMENT.fullmatch(file.name):
+                    # A copy would fall behind a bulk load, and six nodes keep the log that the backup lacks.
+                    self.archive.link_segment(file)
+                elif HISTORY.fullmatch(file.name):
                     self.archive.add_segment(file)
 
     def _fill_gap(self, writer: str | None) -> None:

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from secrets import token_hex
 
-from aurora_lab.cluster.layout import link
+from aurora_lab.cluster.layout import copy_file, link
 from aurora_lab.runtime.base import Runtime, ToolError
 
 SEGMENT = re.compile("[0-9A-F]{24}")
@@ -177,7 +177,7 @@ def cut(folder: Path, end: str) -> int:
         elif SEGMENT.fullmatch(name):
             beyond = name[:8] > end[:8] or name[8:] > end[8:]
             if not beyond and name[8:] == end[8:] and name == file.name:
-                file.rename(file.with_name(name + PARTIAL))
+                _reopen(file)
                 removed += 1
         else:
             beyond = False
@@ -185,6 +185,12 @@ def cut(folder: Path, end: str) -> int:
             file.unlink()
             removed += 1
     return removed
+
+
+def _reopen(segment: Path) -> None:
+    """Make a finished segment unfinished, as a file of its own: the backup has a link to the finished one."""
+    copy_file(segment, segment)
+    segment.rename(segment.with_name(segment.name + PARTIAL))
 
 
 def files(folder: Path) -> list[Path]:
@@ -249,7 +255,7 @@ def fit(copy: Path, annulled_from: str | None, writer: Path) -> int:
     end = last(copy)
     if end is not None and end.complete and kept.get(int(end.name[:8], 16)) == _number(end.name):
         # Received again, it leads to the next timeline; no receiver may begin at an earlier one's end.
-        end.file.rename(end.file.with_name(end.name + PARTIAL))
+        _reopen(end.file)
         removed += 1
     return removed
 

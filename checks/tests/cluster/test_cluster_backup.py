@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from aurora_lab.cluster import archive as replay
-from aurora_lab.cluster import backup
+from aurora_lab.cluster import backup, log_copies
 from aurora_lab.cluster.archive import Archive, BackupError, Base, number
 from aurora_lab.cluster.mysql.backup import MySqlArchive
 from aurora_lab.cluster.types import ClusterError, Source
@@ -387,6 +387,23 @@ def test_a_base_that_is_being_made_can_be_abandoned(cluster: SmallCluster) -> No
     assert not cluster.runtime.strays(plane.layout.volume, ())
     assert len(archive.contents().bases) == 1
     assert cluster.value(cluster.one, "SELECT count(*) FROM t") == 2
+
+
+def test_a_node_that_receives_a_segment_again_leaves_the_backup_as_it_is(
+    embedded_ground: Ground, tmp_path: Path
+) -> None:
+    archive = Archive(embedded_ground.runtime, tmp_path / "backup")
+    segment = tmp_path / "a1" / f"{1:08}{5:016}"
+    for folder in (archive.log, segment.parent):
+        folder.mkdir(parents=True)
+    segment.write_text("finished")
+    archive.link_segment(segment)
+    assert (archive.log / segment.name).samefile(segment)
+    log_copies.cut(segment.parent, segment.name)
+    (reopened,) = segment.parent.iterdir()
+    assert (reopened.suffix, reopened.read_text()) == (".partial", "finished")
+    reopened.write_text("received again")
+    assert (archive.log / segment.name).read_text() == "finished"
 
 
 def test_a_clone_counts_pages_by_their_place_in_the_log(tmp_path: Path) -> None:
