@@ -141,6 +141,13 @@ def trim(folder: Path, kept: int, may_go: Callable[[Path], bool]) -> None:
         segment.unlink(missing_ok=True)
 
 
+def trim_all(folders: Iterable[Path], kept: int, may_go: Callable[[Path], bool]) -> None:
+    """Trim all copies at once. A removal may wait for the disk: one thread can't keep up with six receivers."""
+    if long := [folder for folder in folders if len(finished(folder)) > kept]:
+        with ThreadPoolExecutor(len(long)) as threads:
+            list(threads.map(lambda folder: trim(folder, kept, may_go), long))
+
+
 def rebuild(runtime: Runtime, peer: Path, target: Path, segments: Collection[str] | None = None) -> None:
     """Make `target` a new copy of a peer's log. The peer may go on receiving. Raises ToolError.
 

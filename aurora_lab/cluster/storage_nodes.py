@@ -223,9 +223,10 @@ class StorageNodes(Nodes):
                     self.records.note_streaming(node, flushed, int(written))
                 elif note := self._bring_back(node, writer, node in running, attached):
                     notes.append(note)
-            for node in self.records.answering():
-                log_copies.trim(self.copy(node), KEPT_SEGMENTS, may_go)
-                log_copies.drop_left_behind(self.copy(node))
+            copies = [self.copy(node) for node in self.records.answering()]
+            log_copies.trim_all(copies, KEPT_SEGMENTS, may_go)
+            for copy in copies:
+                log_copies.drop_left_behind(copy)
             return notes
 
     def status(self, writer: str | None, memory: bool = True) -> tuple[NodeStatus, ...]:
