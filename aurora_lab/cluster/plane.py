@@ -243,6 +243,9 @@ class ClusterPlane(ABC):
         """The instance that has been promoted, but is not the writer yet: no other may be promoted until it is."""
         return None
 
+    def announce(self, writer: InstanceSpec, followers: Sequence[InstanceSpec]) -> None:  # noqa: B027
+        """Tell running readers of their new writer, if that can be done without waiting. `follow` does the rest."""
+
     def follow(self, reader: InstanceSpec, writer: InstanceSpec) -> Notes:
         """Point a reader at the new writer; returns when it streams. It is only restarted if it can't follow.
 

@@ -156,6 +156,12 @@ class PostgreSqlPlane(ClusterPlane):
     def _promote(self, target: InstanceSpec, old: str | None, *, planned: bool, afresh: bool) -> None:
         promotion.promote(self.servers, self.nodes, self.backup, target, old, planned=planned, afresh=afresh)
 
+    def announce(self, writer: InstanceSpec, followers: Sequence[InstanceSpec]) -> None:
+        with self._lock.shared():
+            for reader in followers:
+                with suppress(ClusterError):  # `follow` meets the same error, and deals with it.
+                    readers.point(self.servers, reader.name, writer.name)
+
     def promoted(self) -> str | None:
         successor = self.layout.writership().successor
         return None if successor is None or self.layout.is_standby(successor) else successor

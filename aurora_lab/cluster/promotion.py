@@ -3,7 +3,7 @@
 Every step can be repeated. `writer.json` records the promotion from before the first step until after the
 last, so that a region that dies in between knows how to continue:
 
-    1. record     the target is the writer's successor
+    1. record     the target is the writer's successor, and the other readers stop following the old writer
     2. fence      the storage nodes take the next epoch, so that the old writer gets nothing acknowledged any
                   more; then the old writer is killed (planned: it stops cleanly first)
     3. hand over  the target stops receiving log from any server. Then the volume gives it every record that
@@ -43,7 +43,7 @@ from pathlib import Path
 from secrets import token_hex
 from time import monotonic
 
-from aurora_lab.cluster import log_copies, power_cut
+from aurora_lab.cluster import log_copies, power_cut, readers
 from aurora_lab.cluster.archive import RECOVERY_SIGNAL, REPLAY_SECONDS
 from aurora_lab.cluster.backup import Backup
 from aurora_lab.cluster.cluster_servers import Notes
@@ -93,6 +93,7 @@ def promote(
     holders = list(dict.fromkeys(other for other in previous if other is not None))
     nodes.require_read_quorum()
     layout.set_writership(Writership(state.writer, name))
+    readers.let_go(servers, but=(name, *holders))
     _fence(servers, nodes, holders, planned=planned)
     if state.successor is not None:
         _put_back(servers, state.successor)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -33,6 +33,7 @@ _RECEIVES = """
     SELECT sender_host, sender_port FROM pg_stat_wal_receiver
     WHERE pg_last_wal_replay_lsn() >= %s::pg_lsn
 """
+_IS_TOLD = "SELECT WHERE current_setting('primary_conninfo') = %s"
 _REPLAYED = "SELECT pg_last_wal_replay_lsn()::text"
 HOPELESS = re.compile(
     ".*(requested WAL segment .* has already been removed"
@@ -91,23 +92,42 @@ def start_reader(servers: Servers, spec: InstanceSpec, writer: str) -> Notes:
 
 
 def follow_running(servers: Servers, spec: InstanceSpec, writer: str) -> bool:
-    """Point a running reader at the writer without a restart; False if it can't follow that way."""
+    """Have a running reader stream from the writer without a restart; False if it can't follow that way."""
     name = spec.name
+    said = _Log(servers.layout.log(name))
+    if not point(servers, name, writer) or not _streams_soon(servers, name, writer, said):
+        return False
+    _let_lag(servers, name, servers.primary_conninfo(name, writer))
+    return True
+
+
+def point(servers: Servers, name: str, writer: str) -> bool:
+    """Tell a running reader to stream from the writer, and don't wait; False if it needs a restart for that.
+
+    Raises NotReachableError.
+    """
     record = servers.layout.record(name)
     limits = record.limits if record is not None else {}
     floors = servers.layout.limits().now
     if any(limits.get(limit, 0) < value for limit, value in floors.items()):
         return False  # Only a restart can raise its limits; it would stop replaying.
-    said = _Log(servers.layout.log(name))
     primary = servers.primary_conninfo(name, writer)
-    # A frozen process would keep its connection to the former writer open.
-    servers.need(name).thaw()
-    servers.write_configuration(servers.layout.data(name), name, primary=primary)
-    servers.reload(name)
-    if not _streams_soon(servers, name, writer, said):
-        return False
-    _let_lag(servers, name, primary)
+    changed = servers.write_configuration(servers.layout.data(name), name, primary=primary)
+    # A region may have been killed between writing the file and having it read.
+    if changed or not servers.sessions.rows(name, _IS_TOLD, primary):
+        servers.need(name).reload()
     return True
+
+
+def let_go(servers: Servers, but: Collection[str]) -> None:
+    """Have the running readers stop following their writer, which is about to be replaced. They stay open.
+
+    Each would start a process ten times a second to ask for it, and slow down the promotion.
+    """
+    for name in (record.spec.name for record in running_readers(servers) if record.spec.name not in but):
+        servers.write_configuration(servers.layout.data(name), name)
+        if (server := servers.find(name)) is not None:
+            server.reload()
 
 
 def running_readers(servers: Servers) -> list[StartedInstance]:

@@ -150,6 +150,9 @@ class PaperPlane:
 
     follow = start_reader
 
+    def announce(self, _writer: InstanceSpec, _followers: Sequence[InstanceSpec]) -> None:
+        """Readers here ask nobody."""
+
     def promote(
         self, target: InstanceSpec, old: InstanceSpec | None, planned: bool = False, afresh: bool = False
     ) -> None:

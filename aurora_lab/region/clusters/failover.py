@@ -176,15 +176,20 @@ def _name_new_writer(worker: ClusterWorker, target: Instance, old: Instance | No
 
 def _let_readers_follow(worker: ClusterWorker, cluster: Cluster, writer: Instance) -> None:
     writer_spec = worker.spec(cluster, writer)
-    for reader in worker.readers(cluster):
-        if reader["DBInstanceStatus"] == "available" and worker.plane.running(reader["DbiResourceId"]):
-            try:
-                worker.plane.follow(worker.spec(cluster, reader), writer_spec)
-            except (ClusterError, ServerStartError, ToolError):
-                # A reader that can't follow must not delay the cluster: its own step rebuilds it.
-                log.exception("reader %s cannot follow", reader["DBInstanceIdentifier"])
-                worker.set_serving(reader["DbiResourceId"], False)
-                worker.plane.kill(reader["DbiResourceId"])
+    readers = [
+        worker.spec(cluster, item)
+        for item in worker.readers(cluster)
+        if item["DBInstanceStatus"] == "available" and worker.plane.running(item["DbiResourceId"])
+    ]
+    worker.plane.announce(writer_spec, readers)
+    for reader in readers:
+        try:
+            worker.plane.follow(reader, writer_spec)
+        except (ClusterError, ServerStartError, ToolError):
+            # A reader that can't follow must not delay the cluster: its own step rebuilds it.
+            log.exception("reader %s cannot follow", reader.identifier)
+            worker.set_serving(reader.resource_id, False)
+            worker.plane.kill(reader.resource_id)
 
 
 def _begun(worker: ClusterWorker, cluster: Cluster) -> Instance | None:

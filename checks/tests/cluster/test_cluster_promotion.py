@@ -88,6 +88,32 @@ def test_a_planned_failover_and_back(cluster: SmallCluster) -> None:
     until(lambda: cluster.value(cluster.two, count) == 10, "the first target reads")
 
 
+def test_readers_ask_for_no_writer_until_they_are_told_of_the_next(
+    cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cluster.start(readers=2)
+    with cluster.plane.connect(cluster.three.resource_id) as reader:
+        interrupted_after(cluster, monkeypatch, "_fence")
+        until(lambda: reader.execute("SHOW primary_conninfo").fetchone() == ("",), "it has let go")
+        cluster.plane.promote(cluster.two, cluster.one)
+        cluster.plane.announce(cluster.two, [cluster.one, cluster.three])  # the first one is dead
+        sender, port = (
+            "SELECT sender_port FROM pg_stat_wal_receiver",
+            cluster.plane.servers.need(cluster.two.name).peer_address[1],
+        )
+        until(lambda: reader.execute(sender).fetchone() == (port,), "it streams, though nobody waits for it")
+
+
+def test_readers_return_to_their_writer_if_nobody_could_be_promoted(
+    cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cluster.start(readers=2)
+    interrupted_after(cluster, monkeypatch, "_fence")
+    cluster.plane.start_writer(cluster.one)
+    cluster.ask(cluster.one, "CREATE TABLE later ()")
+    until(lambda: cluster.value(cluster.three, "SELECT to_regclass('later') IS NOT NULL"), "it has the table")
+
+
 @on_each_runtime
 def test_a_frozen_writer_is_fenced_first(cluster: SmallCluster) -> None:
     cluster.start(readers=1)

@@ -125,6 +125,20 @@ def test_a_failover_on_request_goes_where_it_is_told(region: PaperRegion) -> Non
     assert any("shop-3" in event["Message"] for event in events)
 
 
+def test_all_readers_are_told_of_the_new_writer_before_any_is_waited_for(
+    region: PaperRegion, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    region.cluster("shop", instances=4)
+    plane, calls = region.plane_of_cluster("shop"), list[str]()
+    monkeypatch.setattr(
+        plane, "announce", lambda _, all_: calls.extend(f"tell {one.identifier}" for one in all_)
+    )
+    monkeypatch.setattr(plane, "follow", lambda reader, _: calls.append(f"wait for {reader.identifier}"))
+    region.rds("FailoverDBCluster", DBClusterIdentifier="shop", TargetDBInstanceIdentifier="shop-3")
+    region.settled("shop")
+    assert calls == ["tell shop-2", "tell shop-4", "wait for shop-2", "wait for shop-4"]
+
+
 def test_stopped_and_started_it_is_as_it_was(region: PaperRegion) -> None:
     region.cluster("shop", instances=2)
     region.rds("StopDBCluster", DBClusterIdentifier="shop")
