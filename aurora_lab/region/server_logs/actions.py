@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import threading
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar
@@ -13,7 +14,16 @@ from aurora_lab.region.clusters.instance_actions import get_instance
 from aurora_lab.region.engines.known import engine_of
 from aurora_lab.region.parameters.effects import user_values
 from aurora_lab.region.resources.documents import CLUSTER, INSTANCE, Cluster, Instance, is_database, server_of
-from aurora_lab.region.server_logs.files import entries, hourly, log_of, tables, upgrade_logs
+from aurora_lab.region.server_logs.files import (
+    HourlyLog,
+    LogFile,
+    entries,
+    first_lines,
+    last_lines,
+    log_of,
+    upgrade_logs,
+    whole_files,
+)
 from aurora_lab.region.state.common import Filters, bad_value, no_filters
 from aurora_lab.region.state.part import Actions, Part
 from aurora_lab.region.state.region_state import RegionState
@@ -36,8 +46,12 @@ class ServerLogActions(Actions):
         """The log files of an instance. Raises DBInstanceNotFoundFault."""
         no_filters(Filters)
         shown: list[dict[str, Any]] = [
-            {"LogFileName": name, "LastWritten": int(written * 1000), "Size": len(text)}
-            for name, (written, text) in self._files(DBInstanceIdentifier).items()
+            {
+                "LogFileName": name,
+                "LastWritten": int(file.written.timestamp() * 1000),
+                "Size": file.end - file.begin,
+            }
+            for name, (_, file) in self._files(DBInstanceIdentifier).items()
         ]
         return {
             "DescribeDBLogFiles": [
@@ -61,23 +75,25 @@ class ServerLogActions(Actions):
         files = self._files(DBInstanceIdentifier, with_tables=LogFileName.endswith(".csv"))
         if LogFileName not in files:
             raise aws_error("DBLogFileNotFoundFault", f"DBLogFile {LogFileName} not found.")
-        _, found = files[LogFileName]
-        most = min(NumberOfLines or MOST_LINES, MOST_LINES)
-        if Marker is None:
-            first, end = _last_lines(found, most), len(found)
-        elif Marker.isdecimal():
-            first = int(Marker)
-            end = _after_lines(found, first, most)
-        else:
+        if Marker is not None and not Marker.isdecimal():
             raise bad_value(f"Marker must come from an earlier answer; {Marker} doesn't.")
+        path, found = files[LogFileName]
+        size, most = found.end - found.begin, min(NumberOfLines or MOST_LINES, MOST_LINES)
+        with path.open("rb") as file:
+            if Marker is None:
+                text, end = last_lines(file, found.begin, found.end, most, MOST_BYTES), size
+            else:
+                first = min(int(Marker), size)
+                text = first_lines(file, found.begin + first, found.end, most, MOST_BYTES)
+                end = first + len(text)
         return {
-            "LogFileData": found[first:end].decode("utf-8", "replace"),
+            "LogFileData": text.decode("utf-8", "replace"),
             "Marker": str(end),
-            "AdditionalDataPending": end < len(found),
+            "AdditionalDataPending": end < size,
         }
 
-    def _files(self, instance: str, with_tables: bool = True) -> dict[str, tuple[float, bytes]]:
-        """The log files by name: time of the last entry, and content. Raises DBInstanceNotFoundFault.
+    def _files(self, instance: str, with_tables: bool = True) -> dict[str, tuple[Path, LogFile]]:
+        """The log files by name, each with the real file that has it. Raises DBInstanceNotFoundFault.
 
         `with_tables`: also those that are made from the whole log.
         """
@@ -91,49 +107,12 @@ class ServerLogActions(Actions):
                 **there,
                 **upgrade_logs(log.parent.with_name("instances") / f"{server_of(found).lower()}.log"),
             }
-            return {name: (path.stat().st_mtime, _read(path)) for name, path in there.items()}
-        text = _read(log)
-        hours = hourly(text)
-        files = {file.name: (file.written.timestamp(), text[file.begin : file.end]) for file in hours}
-        chosen = user_values(store, cluster, found)
-        if with_tables and "csvlog" in chosen.get("log_destination", ""):
-            for file, (name, table) in zip(hours, tables(text, hours).items(), strict=True):
-                files[name] = (file.written.timestamp(), table)
-        for name, path in upgrade_logs(log).items():
-            files[name] = (path.stat().st_mtime, _read(path))
-        return files
-
-
-def _read(file: Path) -> bytes:
-    try:
-        return file.read_bytes()
-    except FileNotFoundError:
-        return b""
-
-
-# An answer has at least one line, however long it is, or clients would ask for ever.
-
-
-def _after_lines(text: bytes, first: int, most: int) -> int:
-    """Where the lines from `first` on end that fit into an answer."""
-    end = first
-    for _ in range(most):
-        following = text.find(b"\n", end) + 1 or len(text)
-        if following == end or (end > first and following - first > MOST_BYTES):
-            break
-        end = following
-    return end
-
-
-def _last_lines(text: bytes, most: int) -> int:
-    """Where the last lines that fit into an answer begin."""
-    first = len(text)
-    for _ in range(most):
-        before = text.rfind(b"\n", 0, max(0, first - 1)) + 1
-        if before == first or (first < len(text) and len(text) - before > MOST_BYTES):
-            break
-        first = before
-    return first
+            return whole_files(there)
+        with_tables = with_tables and "csvlog" in user_values(store, cluster, found).get(
+            "log_destination", ""
+        )
+        hours = self.region.part(ServerLogs).hourly(log).files(with_tables)
+        return {**{file.name: (path, file) for path, file in hours}, **whole_files(upgrade_logs(log))}
 
 
 # The logs of DB instances, by RDS's API and in CloudWatch Logs.
@@ -147,6 +126,16 @@ class ServerLogs(Part):
         super().__init__(region)
         self.read: dict[Path, int] = {}
         """By log, the position up to which it has been exported."""
+        self._hourly: dict[Path, HourlyLog] = {}
+        self._lock = threading.Lock()
+
+    def hourly(self, log: Path) -> HourlyLog:
+        """What is known of a log. That of deleted instances is forgotten."""
+        with self._lock:
+            if log not in self._hourly:
+                self._hourly = {path: each for path, each in self._hourly.items() if path.exists()}
+                self._hourly[log] = HourlyLog(log)
+            return self._hourly[log]
 
 
 # Log exports to CloudWatch Logs, with a group for each cluster and a stream for each instance.
@@ -170,7 +159,7 @@ def write_entries(region: RegionState, backend: Any) -> None:
         except FileNotFoundError:
             continue
         found = list(entries(text, pattern))
-        read[path] = before + (found[-1].end if found else 0)
+        read[path] = before + len(text)
         if found:
             backend.ensure_log_group(group)
             backend.ensure_log_stream(group, stream)

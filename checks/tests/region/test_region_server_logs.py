@@ -5,13 +5,24 @@ from __future__ import annotations
 import csv
 import io
 from datetime import UTC, datetime, timedelta
+from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import psycopg
 import pytest
 
-from aurora_lab.region.server_logs.actions import MOST_BYTES, _after_lines, _last_lines
-from aurora_lab.region.server_logs.files import COLUMNS, hourly, tables
+from aurora_lab.region.server_logs import files as log_files
+from aurora_lab.region.server_logs.actions import MOST_BYTES
+from aurora_lab.region.server_logs.files import (
+    BLOCK,
+    COLUMNS,
+    HEAD,
+    HourlyLog,
+    first_lines,
+    hourly,
+    last_lines,
+)
 from local_region import LocalRegion, eventually, refused
 
 LOG = b"""\
@@ -21,6 +32,26 @@ LOG = b"""\
 \t1
 2026-12-22 00:30:01 UTC::@:[12]:LOG:  checkpoint
 """
+
+
+class Counted(io.BytesIO):
+    """A file that adds up how much of it is read."""
+
+    count = 0
+
+    def read(self, size: int | None = -1) -> bytes:
+        return self._counted(super().read(size))
+
+    def readline(self, size: int | None = -1) -> bytes:
+        return self._counted(super().readline(size))
+
+    def _counted(self, text: bytes) -> bytes:
+        self.count += len(text)
+        return text
+
+
+def contents(log: HourlyLog, with_tables: bool = False) -> dict[str, bytes]:
+    return {file.name: path.read_bytes()[file.begin : file.end] for path, file in log.files(with_tables)}
 
 
 def test_a_log_is_shown_by_the_hour() -> None:
@@ -56,18 +87,69 @@ def test_hours_are_found_by_looking_at_a_few_entries() -> None:
     "text", [b"", b"one", b"one\n", b"one\n\ntwo\nthree", b"x" * (MOST_BYTES + 9) + b"\nlast\n"]
 )
 def test_a_log_is_whole_in_portions(text: bytes, most: int) -> None:
-    portions, at = [], 0
-    while (end := _after_lines(text, at, most)) < len(text) or not portions:
-        portions.append(text[at:end])
-        at = end
-    portions.append(text[at:end])
+    file, end = io.BytesIO(b"before\n" + text + b"after\n"), 7 + len(text)
+    portions, at = [], 7
+    while portion := first_lines(file, at, end, most, MOST_BYTES):
+        portions.append(portion)
+        at += len(portion)
     assert b"".join(portions) == text
-    assert all(part.count(b"\n") <= most for part in portions)
-    assert text[_last_lines(text, most) :].splitlines() == text.splitlines()[-most:] or len(text) > MOST_BYTES
+    assert all(len(part.splitlines()) <= (most if len(part) <= MOST_BYTES else 1) for part in portions)
+    last = text.splitlines()[-1 if len(text) > MOST_BYTES else -most :]
+    assert last_lines(file, 7, end, most, MOST_BYTES).splitlines() == last
 
 
-def test_a_csvlog_says_the_same_as_a_table() -> None:
-    made = tables(LOG, hourly(LOG))
+def test_a_portion_is_all_that_is_read_for_it() -> None:
+    text = b"".join(b"line %d\n" % number for number in range(100_000))
+    file = Counted(text)
+    assert first_lines(file, 7, len(text), 2) == b"line 1\nline 2\n"
+    assert file.count == 14
+    file = Counted(text)
+    end = last_lines(file, 0, len(text), 5000)
+    assert end.splitlines() == text.splitlines()[-5000:]
+    assert file.count <= len(end) + BLOCK
+
+
+def test_a_look_at_a_log_reads_only_what_is_new(tmp_path: Path) -> None:
+    first, more = LOG * 50, b"2026-12-22 00:30:02 UTC::@:[12]:LOG:  more\n"
+    opened = [Counted(first), Counted(first), Counted(first + more)]
+    waiting = list(opened)
+    path: Any = SimpleNamespace(name="db.log", with_name=tmp_path.joinpath, open=lambda _: waiting.pop(0))
+    log = HourlyLog(path)
+    for _ in opened:
+        log.files(with_tables=True)
+    # Once for the hours, and once for their tables.
+    assert [file.count - HEAD for file in opened] == [2 * len(first), 0, 2 * len(more)]
+
+
+def test_a_log_is_the_same_however_it_has_grown(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    path, text = tmp_path / "db.log", b"before the first entry\n" + LOG
+    expected = {file.name: text[file.begin : file.end] for file in hourly(text)}
+    log = HourlyLog(path)
+    assert contents(log) == {}
+    for size in range(len(text) + 1):
+        path.write_bytes(text[:size])
+        found = contents(log)
+    assert found == expected
+    monkeypatch.setattr(log_files, "PIECE", 10)
+    assert contents(HourlyLog(path)) == expected
+
+
+def test_a_log_that_is_begun_anew_is_read_anew(tmp_path: Path) -> None:
+    path = tmp_path / "db.log"
+    log = HourlyLog(path)
+    for text in (LOG, LOG.replace(b"2026", b"2027") + LOG[-50:], LOG[:200]):
+        path.write_bytes(text)
+        assert contents(log, with_tables=True) == contents(HourlyLog(path), with_tables=True)
+
+
+def test_a_csvlog_says_the_same_as_a_table(tmp_path: Path) -> None:
+    path = tmp_path / "db.log"
+    log = HourlyLog(path)
+    for text in (LOG[: LOG.index(b"2026-12-22")], LOG):
+        path.write_bytes(text)
+        made = {
+            name: table for name, table in contents(log, with_tables=True).items() if name.endswith(".csv")
+        }
     assert list(made) == [f"{file.name}.csv" for file in hourly(LOG)]
     _, eleven, _ = made.values()
     (row,) = csv.DictReader(io.StringIO(eleven.decode()), COLUMNS.split())
