@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import os
 import time
-from collections import deque
 from contextlib import closing
 from pathlib import Path
+from typing import BinaryIO
 
 import click
 
@@ -15,7 +16,7 @@ from aurora_lab.cli.harmless import harmless
 from aurora_lab.cli.options import home_option
 from aurora_lab.region.home import Home
 from aurora_lab.region.resources.documents import CLUSTER, INSTANCE
-from aurora_lab.region.server_logs.files import log_of
+from aurora_lab.region.server_logs.files import PIECE, last_lines, log_of
 from aurora_lab.region.store import Store
 
 LOOK_EVERY_SECONDS = 0.3
@@ -32,16 +33,30 @@ def logs_command(instance: str | None, lines: int, follow: bool) -> None:
     path = home.log if instance is None else _server_log(home, instance)
     if not path.exists():
         raise CommandError(f"There is no log yet: {path} does not exist.")
-    with path.open(encoding="utf-8", errors="replace") as file:
-        for line in deque(file, maxlen=lines):
-            click.echo(harmless(line), nl=False)
-        while follow:
-            if text := file.read():
-                click.echo(harmless(text), nl=False)
-            elif _replaced(path, file.tell()):
-                file.seek(0)
-            else:
-                time.sleep(LOOK_EVERY_SECONDS)
+    with path.open("rb") as file:
+        end = file.seek(0, os.SEEK_END)
+        _show(last_lines(file, 0, end, lines))
+        if follow:
+            file.seek(end)
+            _follow(path, file)
+    while follow:
+        with path.open("rb") as file:
+            _follow(path, file)
+
+
+def _show(text: bytes) -> None:
+    click.echo(harmless(text.decode("utf-8", "replace").replace("\r\n", "\n")), nl=False)
+
+
+def _follow(path: Path, file: BinaryIO) -> None:
+    """Show what is added to an open log, until `path` is another log."""
+    while True:
+        replaced = _replaced(path, file)  # asked first, so that the old log's last lines are shown
+        while text := b"".join(file.readlines(PIECE)):
+            _show(text)
+        if replaced:
+            return
+        time.sleep(LOOK_EVERY_SECONDS)
 
 
 def _server_log(home: Home, instance: str) -> Path:
@@ -59,9 +74,10 @@ def _server_log(home: Home, instance: str) -> Path:
     return log_of(home, found, cluster)
 
 
-def _replaced(path: Path, position: int) -> bool:
-    """Whether the file was truncated or replaced."""
+def _replaced(path: Path, file: BinaryIO) -> bool:
+    """Whether the open file was truncated, or another one has its name now."""
     try:
-        return path.stat().st_size < position
+        now = path.stat()
     except FileNotFoundError:
         return False
+    return now.st_size < file.tell() or not os.path.samestat(now, os.fstat(file.fileno()))

@@ -6,7 +6,9 @@ import os
 import re
 import socket
 from collections import namedtuple
+from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from rich.text import Text
@@ -15,7 +17,7 @@ from stand_in_region import Run
 from aurora_lab.cli import context
 from aurora_lab.cli.failure import sentence_for
 from aurora_lab.cli.learning.opening import choose_lesson
-from aurora_lab.cli.region import doctor
+from aurora_lab.cli.region import doctor, logs
 from aurora_lab.cli.region.doctor import Level
 from aurora_lab.course.progress import LessonRecord, Progress
 from aurora_lab.region.home import Home, RegionInfo
@@ -219,6 +221,27 @@ def test_logs_show_the_end_and_nothing_else(run: Run, home: Home) -> None:
     home.log.write_text("".join(f"line {number}\n" for number in range(100)))
     assert run("logs", "-n", "2").stdout == "line 98\nline 99\n"
     assert "There is no instance 'shop-1'" in run("logs", "shop-1").stderr
+
+
+def test_a_followed_log_is_shown_once_though_it_is_set_aside(
+    run: Run, home: Home, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def server() -> Iterator[None]:
+        """Does one thing whenever the command waits."""
+        with home.log.open("a") as file:
+            file.write("three\n")
+        home.log.rename(home.folder / "aside")
+        home.log.write_text("four\n")
+        yield
+        home.log.write_text("5\n")
+        yield
+        raise KeyboardInterrupt
+
+    home.folder.mkdir()
+    home.log.write_text("one\ntwo\n")
+    steps = server()
+    monkeypatch.setattr(logs, "time", SimpleNamespace(sleep=lambda _seconds: next(steps)))
+    assert run("logs", "-f", "-n", "1").stdout.split() == ["two", "three", "four", "5"]
 
 
 def test_a_terminal_is_told_nothing_by_what_others_have_written(
