@@ -58,10 +58,12 @@ _PLAIN = """
     max_replication_slots = 40
     wal_level = logical
     wal_log_hints = on
+    fsync = off
     jit = off
     ssl = off
 """
-"""The old server keeps its log: if the upgrade fails, its storage nodes ask for the log that they lack."""
+"""The old server keeps its log: if the upgrade fails, its storage nodes ask for the log that they lack. No server
+flushes: the new data directory is flushed as a whole, before it gets its final name."""
 _BY_PASSWORD = "local all rdsadmin scram-sha-256\n"
 """`pg_upgrade` connects to its servers by a socket, which other users of this machine could find."""
 log = logging.getLogger(__name__)
