@@ -9,7 +9,7 @@ from typing import Any
 import click
 from rich.console import Console
 
-from aurora_lab.cli.bench import backups, driver, proxies, sql, upgrades, volume
+from aurora_lab.cli.bench import backups, driver, proportion, proxies, sql, upgrades, volume
 from aurora_lab.cli.bench.region import MEBIBYTE, Bench, JsonReport, Row, TableReport
 from aurora_lab.cli.options import home_option
 from aurora_lab.programs.own_region import own_home
@@ -21,6 +21,8 @@ PARTS = (
     "memory",
     "idle",
     "failover",
+    "readers",
+    "logs",
     "router",
     "proxies",
     "volume",
@@ -216,6 +218,8 @@ MEASUREMENTS: dict[str, Callable[[Bench], list[Row]]] = {
     "memory": _memory,
     "idle": _idle,
     "failover": _failover,
+    "readers": proportion.failovers,
+    "logs": proportion.logs,
     "router": _routed,
     "proxies": _proxies,
     "volume": _volume,

@@ -1,11 +1,14 @@
-"""Measures how long a major upgrade stops writes: in place, blue/green, and with `pg_upgrade` by hand."""
+"""Measures how long a major upgrade stops writes: in place, blue/green, and with `pg_upgrade` by hand.
+
+With `--large`, also how long the whole upgrade of many tables takes.
+"""
 
 from __future__ import annotations
 
 import time
 from typing import TYPE_CHECKING, Any
 
-from aurora_lab.cli.bench.region import Row
+from aurora_lab.cli.bench.region import Row, seconds_of
 from aurora_lab.cli.bench.sql import gap_of, login, pgbench, ways
 from aurora_lab.programs.cluster import ProgramCluster
 from aurora_lab.runtime.base import ServerSpec
@@ -20,36 +23,73 @@ if TYPE_CHECKING:
 TO = "18"
 SCALE = 10
 """The scale of pgbench's tables: 150 MB."""
+TABLES = 2000
 UPGRADE_SECONDS = 300.0
+LOOK_SECONDS = 0.2
+FLOOR = "pg_upgrade by hand"
+_TABLE = """
+    CREATE TABLE orders_{number} (id int PRIMARY KEY, note text);
+    INSERT INTO orders_{number} SELECT i, md5(i::text) FROM generate_series(1, 10) AS i
+"""
 _TRUST = "local all all trust\nhost all all samenet trust\n"
 
 
 def measure(bench: Bench) -> list[Row]:
     """Seconds without a successful write. Each upgrades a new cluster of one instance, with the same data."""
-    in_place, blue_green, by_hand = _in_place(bench), _blue_green(bench), _by_hand(bench)
-    less, floor = blue_green < by_hand, "pg_upgrade by hand"
+    in_place, blue_green = _in_place(bench), _blue_green(bench)
+    cluster = _filled(bench)
+    by_hand = _by_hand(bench, cluster)
+    cluster.delete()
+    less = blue_green < by_hand
     return [
-        Row("write gap of a major upgrade, in place", in_place, "s", by_hand, floor),
-        Row("the same, blue/green switchover", blue_green, "s", by_hand, floor, "less", less),
+        Row("write gap of a major upgrade, in place", in_place, "s", by_hand, FLOOR),
+        Row("the same, blue/green switchover", blue_green, "s", by_hand, FLOOR, "less", less),
+        *([_many_tables(bench)] if bench.large else []),
     ]
+
+
+def _many_tables(bench: Bench) -> Row:
+    """From the request until the cluster is available: with the checks, the snapshot and the new backup."""
+    cluster = bench.cluster(1)
+    cluster.wait()
+    with cluster.connect() as connection:
+        for number in range(TABLES):
+            connection.execute(_TABLE.format(number=number).encode())
+    by_hand = _by_hand(bench, cluster)
+
+    def upgrade() -> None:
+        _upgrade(bench, cluster)
+        until(lambda: _is_upgraded(bench, cluster), "it is upgraded", UPGRADE_SECONDS, LOOK_SECONDS)
+
+    took = seconds_of(upgrade)
+    what = f"major upgrade of {TABLES:,} tables, until it is available"
+    return Row(what, took, "s", by_hand, FLOOR, "at most 2 x", took <= 2 * by_hand)
 
 
 def _in_place(bench: Bench) -> float:
     cluster = _filled(bench)
-    name = cluster.name
     gap = gap_of(
         cluster.connect,
-        lambda: bench.rds.modify_db_cluster(
-            DBClusterIdentifier=name, EngineVersion=TO, AllowMajorVersionUpgrade=True, ApplyImmediately=True
-        ),
-        lambda: (
-            _shown(bench, name)["EngineVersion"].startswith(TO)
-            and _shown(bench, name)["Status"] == "available"
-        ),
+        lambda: _upgrade(bench, cluster),
+        lambda: _is_upgraded(bench, cluster),
         UPGRADE_SECONDS,
     )
     cluster.delete()
     return gap
+
+
+def _upgrade(bench: Bench, cluster: ProgramCluster) -> None:
+    bench.rds.modify_db_cluster(
+        DBClusterIdentifier=cluster.name,
+        EngineVersion=TO,
+        AllowMajorVersionUpgrade=True,
+        ApplyImmediately=True,
+    )
+
+
+def _is_upgraded(bench: Bench, cluster: ProgramCluster) -> bool:
+    shown = _shown(bench, cluster.name)
+    return bool(shown["EngineVersion"].startswith(TO) and shown["Status"] == "available")
 
 
 def _blue_green(bench: Bench) -> float:
@@ -95,9 +135,8 @@ def _blue_green(bench: Bench) -> float:
     return gap
 
 
-def _by_hand(bench: Bench) -> float:
-    """Seconds from the old server's stop until the new one answers, with a stopped cluster's data."""
-    cluster = _filled(bench)
+def _by_hand(bench: Bench, cluster: ProgramCluster) -> float:
+    """Seconds from the old server's stop until the new one answers, with a copy of the cluster's data."""
     name = cluster.name
     shown, instance = _shown(bench, name), _shown_instance(bench, f"{name}-1")
     bench.rds.stop_db_cluster(DBClusterIdentifier=name)
@@ -129,8 +168,7 @@ def _by_hand(bench: Bench) -> float:
     server.stop()
     new.remove_tree(folder)
     bench.rds.start_db_cluster(DBClusterIdentifier=name)
-    until(lambda: _shown(bench, name)["Status"] == "available", "the cluster has started")
-    cluster.delete()
+    cluster.wait()
     return took
 
 
