@@ -53,9 +53,10 @@ ready = lab.mysql(needed=True)
 # %% [markdown]
 # ## 1 · A cluster
 #
-# New to AWS? A **cluster** holds the data, and its **instances** are the servers: one **writer**, and any readers. Each
-# runs in an Availability Zone (**AZ**), roughly a data center. Clients connect to an **endpoint**, a DNS name. `rds` is
-# AWS's API, and `school` is the lab's helper. Lesson 03 has the full tour.
+# New to AWS? A **cluster** holds the data, in a storage **volume**. Its **instances** are the servers: one **writer**,
+# and any readers. Each runs in an Availability Zone (**AZ**), roughly a data center. Clients connect to an
+# **endpoint**, a DNS name. `rds` is AWS's API, and `school` is the lab's helper. Lesson 03 has the full tour. Numbers in
+# square brackets point to the course's sources.
 
 # %% [markdown]
 # ### 18.1 Create it
@@ -161,8 +162,10 @@ lab.predict("18.2", choice)
 lab.check("18.2")
 
 # %% [markdown]
-# The lines that were refused are meant for setting up a replica. Next time, `mysqldump --set-gtid-purged=OFF` leaves
-# them out. The definer is sneakier: Aurora accepts one that doesn't exist [12.20], and you only find out when somebody
+# The `SQL_LOG_BIN` and `GTID_PURGED` lines are meant for setting up a replica. Next time,
+# `mysqldump --set-gtid-purged=OFF` leaves them out.
+#
+# The definer is sneakier: Aurora accepts one that doesn't exist [12.20], and you only find out when somebody
 # uses the view.
 
 # %% [markdown]
@@ -211,7 +214,7 @@ lab.check("18.4")
 # %% [markdown]
 # An Aurora reader has no data of its own to keep up to date: it reads the writer's volume [12.23]. The writer sends it
 # InnoDB's redo log (its write-ahead log), but only to refresh the pages in its cache [2.38]. There's no write to repeat,
-# so there's no relay log. To see how far behind a reader is, you ask a table, not `show replica status` [12.23].
+# so there's no relay log. To see how far behind a reader is, you query a table, not `show replica status` [12.23].
 #
 # **This is where the lab cheats.** It runs ordinary MySQL, which can't share a volume. So its reader is an ordinary
 # replica, and its binlog is always on. The second command gives that away:
@@ -231,7 +234,7 @@ lab.check("18.4")
 # through, the cluster fails over. The old writer comes back as a reader [3.13], and for a moment, DNS still points to it
 # [3.16].
 #
-# **Predict.** The program reconnects in just that moment. For how long do the students get errors?
+# **Predict.** The program reconnects at exactly that moment. For how long do the students get errors?
 #
 # - **a** for one try
 # - **b** until DNS is right again
@@ -311,8 +314,8 @@ lab.predict("18.6", choice)
 # ### 18.6 Backtrack
 #
 # Get grades 1 to 9 back with `rds.backtrack_db_cluster`. It takes a `DBClusterIdentifier`, and a time in `BacktrackTo`.
-# `mistake` holds the time at which the `delete` ran, just before its commit; subtract a `timedelta` to be safe. If you
-# miss, just try again: a cluster can also be moved **forward** [12.17].
+# `mistake` holds the time at which the `delete` ran, just before its commit. Subtract a `timedelta` to be safe, but
+# look at when grade 9 came in. If you miss, just try again: a cluster can also be moved **forward** [12.17].
 
 # %% exercise="18.6"
 ### BEGIN SOLUTION
@@ -329,8 +332,8 @@ lab.check("18.6")
 
 # %% [markdown]
 # Same cluster, same endpoints, and on AWS it takes minutes, where a restore can take hours [12.17]. But all connections
-# are closed, and the **whole cluster** goes back [12.11], so no moment has all ten grades. If you can't afford to lose
-# what came later, restore next to the original instead, as in lesson 12.
+# are closed, and the **whole cluster** goes back [12.11], so you can't get all ten grades this way. If you can't
+# afford to lose what came later, restore to a new cluster instead, as in lesson 12.
 
 # %% [markdown]
 # ## 6 · The binlog
@@ -483,7 +486,7 @@ lab.progress()
 # <!-- held by test_programs_of_all_kinds_connect_unchanged | test_grants, test_values_are_not_checked_strictly -->
 # | a reader refuses writes | it has a copy of the data, and a relay log | one volume, shared by all instances [12.23] |
 # <!-- held by test_a_reader_refuses_a_write_with_the_words_that_drivers_look_for | test_a_reader_shows_commits_and_refuses_writes -->
-# | a failover loses no commit | it takes seconds, and the exam holds DNS back on purpose | often under 30 s [4.8] |
+# | a failover loses no commit | it takes seconds, and the exam delays the DNS update on purpose | often under 30 s [4.8] |
 # <!-- held by test_no_acknowledged_commit_is_lost_in_failovers | test_the_lesson_shows_what_it_says -->
 # | the data goes back and forth | Backtrack is a restore in place | a fee for the changes it keeps [8.7] |
 # <!-- held by test_a_cluster_is_backtracked | test_a_volume_is_set_back_in_place_and_forward_again -->

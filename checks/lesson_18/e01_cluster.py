@@ -49,7 +49,8 @@ school.settle()
         ),
         "no-instance": Wrong(
             _cluster('DatabaseName="school", BacktrackWindow=86400'),
-            f"A new cluster is only a volume [1.26]. It gets its writer from `school.add`. {AGAIN}",
+            "A new cluster is only a volume [1.26]. It gets its writer from `school.add`. Keep both calls in your "
+            f"answer cell, because a grader starts without a cluster. {AGAIN}",
             "school.delete()",
         ),
     },

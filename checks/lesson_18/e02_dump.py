@@ -55,9 +55,9 @@ def _without(*words: str) -> str:
         ),
         "no-definer": Wrong(
             _without("SQL_LOG_BIN", "GTID_PURGED"),
-            "A view runs with its definer's rights, and a dump of one database has no users. That's why you get "
-            '"Access denied", although your password is fine. Load the view without its `DEFINER`, or create that '
-            "user and let it read `school`.",
+            "A view runs with its definer's rights, and a dump of one database has no users. So if you query "
+            'it, you get "Access denied", although your password is fine. Load the view without its `DEFINER`, or '
+            "create that user and let it read `school`.",
             _EMPTY,
         ),
         "view-fails": Wrong(

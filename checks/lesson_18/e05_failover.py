@@ -9,6 +9,8 @@ NEWEST = """select o.number, o.error, a.taken_by, a.session
   from school.outcomes o left join school.answers a using (number)
   where o.number div 100 = (select max(number) div 100 from school.outcomes) order by 1"""
 """How each student of the newest exam fared, and what the database has of it."""
+CLOSED = "(0, '')"
+"""All that PyMySQL says about a query on a closed connection."""
 
 
 def _hand_in(after_an_error: str, first: str = "pass") -> str:
@@ -82,6 +84,14 @@ def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
             seen = f"{stored} The last try for {number} ended with: {error}"
             if "--read-only" in error:
                 raise Mistake("stays-on-a-reader", seen, expected)
+            if error == CLOSED:
+                raise Mistake(
+                    "closed",
+                    seen,
+                    expected,
+                    "That's PyMySQL's error for a connection that is already closed. `session.connect()` reopens it, "
+                    "while `school.connect()` returns another one. Which connection does the next try use?",
+                )
             raise Mistake(
                 "still-fails",
                 seen,

@@ -258,7 +258,7 @@ def test_output_without_column_names_is_judged_by_its_query(query: str | None, n
     ("after", "named"),
     [
         (("", "school-2", 9), "passed"),
-        (("(0, '')", None, None), "still-fails"),
+        (("(0, '')", None, None), "closed"),
         (("no answer after 11 seconds", None, None), "still-fails"),
     ],
 )
