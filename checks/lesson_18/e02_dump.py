@@ -110,4 +110,4 @@ def check_dump(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "view-fails", f"`averages` fails. Its definer is {definer}. {error}", expected
         ) from error
-    return Passed(f"Both tables have their rows, and `averages` answers with {len(averages)} rows.")
+    return Passed(f"Both tables have their rows, and `averages` returns {len(averages)} rows.")
