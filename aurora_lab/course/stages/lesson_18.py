@@ -8,13 +8,13 @@ from collections.abc import Callable
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
-from threading import Timer
+from threading import Event, Thread
 from typing import Any
 
 from aurora_lab.course.aws.cells import to_stdout
 from aurora_lab.course.stages.incidents import WatchedCluster
 from aurora_lab.course.stages.trials import CALL_SECONDS, called
-from aurora_lab.runtime.patience import crowd
+from aurora_lab.runtime.patience import wait_until
 
 GRADES = "(1,1,81),(2,1,74),(3,2,95),(4,2,88),(5,3,67),(6,3,79),(7,4,90),(8,4,85)"
 DUMP = f"""\
@@ -125,14 +125,21 @@ class SchoolCluster(WatchedCluster):
         """The last error of a student who begins while DNS still names the old writer."""
         old = self.writer()
         self._break("dns", self.name)
-        expiry = Timer(STALE_SECONDS * crowd(), self._break, ["dns", self.name, "undo"])
+        over = Event()
+
+        def expire() -> None:
+            # By the clock that also limits a call, or a busy moment would hold DNS back for longer than a call may take.
+            if not wait_until(over.is_set, STALE_SECONDS, 0.05):
+                self._break("dns", self.name, "undo")
+
+        expiry = Thread(target=expire, daemon=True)
         try:
             self.fail_over(new)
             to_stdout(f"-- Failover: {new} is the writer. For a moment, DNS still says {old}.")
             expiry.start()
             error = _until_it_works(hand_in, number, STALE_TRIES)
         finally:
-            expiry.cancel()
+            over.set()
             self._break("dns", self.name, "undo")
         time.sleep(self._dns_ttl())
         to_stdout(f"-- DNS says {new} now.")
