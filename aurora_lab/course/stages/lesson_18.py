@@ -128,7 +128,7 @@ class SchoolCluster(WatchedCluster):
         over = Event()
 
         def expire() -> None:
-            # By the clock that also limits a call, or a busy moment would hold DNS back for longer than a call may take.
+            # By the clock that also limits a call: otherwise one busy moment makes this the longer of the two.
             if not wait_until(over.is_set, STALE_SECONDS, 0.05):
                 self._break("dns", self.name, "undo")
 
