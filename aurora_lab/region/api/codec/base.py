@@ -422,6 +422,7 @@ def _xml(error: AwsError, style: Style, request_id: str, namespace: str) -> str:
     )
 
 
+_NOT_XML = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
 _ENTITIES = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "\r": "&#13;"})
 _PLAIN = re.compile(r"[ !#-%'-;=?-~]*").fullmatch
 """ASCII without the characters that have to be escaped."""
@@ -431,13 +432,7 @@ def xml_text(text: str) -> str:
     """Escape for XML. Characters that XML 1.0 lacks become U+FFFD; a carriage return survives the parser."""
     if _PLAIN(text):  # nearly every text
         return text
-    if not text.isprintable():
-        text = "".join(c if _in_xml(c) else "\ufffd" for c in text)
-    return text.translate(_ENTITIES)
-
-
-def _in_xml(c: str) -> bool:
-    return c in "\t\n\r" or " " <= c <= "\ud7ff" or "\ue000" <= c <= "\ufffd" or c >= "\U00010000"
+    return _NOT_XML.sub("\ufffd", text).translate(_ENTITIES)
 
 
 def shown(value: object) -> str:
