@@ -321,7 +321,9 @@ def _await_standing(processes: Sequence[psutil.Process]) -> None:
 
 def thaw(main: psutil.Process) -> None:
     """Let frozen processes continue, children first: the main process must not take them for dead."""
-    send(reversed(family(main)), signal.SIGCONT)
+    near = workers(main)
+    # Finding grandchildren takes a look at every process of the machine, and a failover thaws each reader.
+    send(reversed(family(main) if any(map(frozen, near)) else near), signal.SIGCONT)
 
 
 def frozen(process: psutil.Process) -> bool:
