@@ -15,7 +15,7 @@ from aurora_lab import region
 from aurora_lab.region.api.dispatch import RequestRules, method_name, pages_of
 from aurora_lab.region.api.gate import Guests
 from aurora_lab.region.api.models import service_model
-from aurora_lab.region.api.server import Application, Holds
+from aurora_lab.region.api.server import Application, Holds, OnDemand
 from aurora_lab.region.clusters.requests import PRODUCT as AURORA
 from aurora_lab.region.engines.mysql import AuroraMySql
 from aurora_lab.region.lab.api import LabApi
@@ -31,7 +31,7 @@ HELD_ANSWERS = 32
 """Answers that may be held for waiters at once, in all Regions; the HTTP server has more threads than that."""
 
 
-PROVIDERS: Final = {
+_PROVIDERS: Final = {
     "rds": "rds.provider:RdsProvider",
     "application-autoscaling": "reader_scaling.provider:ScalingProvider",
     "dsql": "dsql.provider:DsqlProvider",
@@ -39,34 +39,10 @@ PROVIDERS: Final = {
     "pi": "insights:InsightsProvider",
     "resourcegroupstaggingapi": "tagging:TaggingProvider",
 }
+PROVIDERS: Final = OnDemand[type](
+    _PROVIDERS, lambda name: resolve_name(f"{region.__name__}.{_PROVIDERS[name]}")
+)
 """The provider of each service, by botocore's name for the service. It is imported with its first request."""
-
-
-def provider_of(service: str) -> type:
-    found: type = resolve_name(f"{region.__name__}.{PROVIDERS[service]}")
-    return found
-
-
-class Providers(Mapping[str, object]):
-    """A Region's providers, each made when it is first asked for. Safe to share between threads."""
-
-    def __init__(self, region: RegionState) -> None:
-        self._region = region
-        self._made: dict[str, object] = {}
-
-    def __getitem__(self, service: str) -> object:
-        if service not in self._made:
-            self._made.setdefault(service, provider_of(service)(self._region))
-        return self._made[service]
-
-    def __contains__(self, service: object) -> bool:
-        return service in PROVIDERS
-
-    def __iter__(self) -> Iterator[str]:
-        return iter(PROVIDERS)
-
-    def __len__(self) -> int:
-        return len(PROVIDERS)
 
 
 class Interfaces:
@@ -103,7 +79,7 @@ class Interfaces:
 
     def _application(self, region: RegionState, moto: MotoMount, lab: LabApi) -> Application:
         return Application(
-            Providers(region),
+            OnDemand(PROVIDERS, lambda service: PROVIDERS[service](region)),
             moto,
             lab,
             region=region.name,
@@ -168,7 +144,7 @@ class Decided:
 def operations(service: str) -> dict[str, bool]:
     """AWS's actions by name, and whether the region has each."""
     return {
-        name: hasattr(provider_of(service), method_name(name))
+        name: hasattr(PROVIDERS[service], method_name(name))
         for name in service_model(service).operation_names
     }
 
@@ -212,7 +188,7 @@ def _rules_in(names: Mapping[str, object]) -> Iterator[RequestRules]:
 
 def _by_signature(service: str, operation: str) -> Decided:
     """For an action without a table: its method acts on each parameter that it names; others are refused."""
-    parameters = inspect.signature(getattr(provider_of(service), method_name(operation))).parameters.values()
+    parameters = inspect.signature(getattr(PROVIDERS[service], method_name(operation))).parameters.values()
     shape: Any = service_model(service).operation_model(operation).input_shape
     known = set(shape.members) if shape is not None else set()
     pages = pages_of(service, operation)

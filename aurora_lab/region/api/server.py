@@ -12,11 +12,11 @@ import sys
 import threading
 import time
 import uuid
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from waitress.channel import HTTPChannel  # type: ignore[import-untyped]
 from waitress.parser import HTTPRequestParser, ParsingError  # type: ignore[import-untyped]
@@ -339,6 +339,7 @@ if TYPE_CHECKING:
     from _typeshed.wsgi import StartResponse, WSGIApplication, WSGIEnvironment
 
 
+V = TypeVar("V")
 Refusal = Callable[[AwsError], HttpResponse]
 Elsewhere = Callable[[str], "Application | None"]
 """Finds the application of another AWS Region, by its name; None if there is none."""
@@ -359,6 +360,29 @@ class Fallback(Protocol):
 
     def respond(self, service: str, environ: WSGIEnvironment) -> HttpResponse:
         """Answer a request. Raises AwsError."""
+
+
+class OnDemand(Mapping[str, V]):
+    """Something for each service, which is made when it is first asked for. Safe to share between threads."""
+
+    def __init__(self, services: Collection[str], make: Callable[[str], V]) -> None:
+        self._services = services
+        self._make = make
+        self._made: dict[str, V] = {}
+
+    def __getitem__(self, service: str) -> V:
+        if service not in self._made:
+            self._made.setdefault(service, self._make(service))
+        return self._made[service]
+
+    def __contains__(self, service: object) -> bool:
+        return service in self._services
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._services)
+
+    def __len__(self) -> int:
+        return len(self._services)
 
 
 class Application:
