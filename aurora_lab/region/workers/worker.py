@@ -286,7 +286,6 @@ class Worker(threading.Thread, ABC, Generic[Charge]):
         self._silent_since.clear()
 
     def wake(self) -> None:
-        self.quiet.stir()
         self._wake.set()
 
     def wake_if_resting(self) -> None:
@@ -294,7 +293,6 @@ class Worker(threading.Thread, ABC, Generic[Charge]):
 
         It isn't woken sooner, since whoever changed the documents may have more to write.
         """
-        self.quiet.stir()
         if self._rests:
             self.wake()
 
@@ -352,8 +350,8 @@ class Worker(threading.Thread, ABC, Generic[Charge]):
                 if isinstance(error, (NoReadQuorumError, NotReachableError)):
                     self.measure_when_due()
                 pause = RETRY_SECONDS
-            if pause != 0:
-                self._wake.wait(pause)
+            if pause == 0 or self._wake.wait(pause):
+                self.quiet.stir()
         if not self._finishing:
             self.plane.close()
             self.region.forget(self.resource_id)
@@ -520,6 +518,7 @@ class Workers:
     def stir(self) -> None:
         """Have the workers look at their servers: something may have been done to them."""
         for worker in self.all():
+            worker.quiet.stir()
             worker.wake_if_resting()
 
     def forget(self, resource_id: str) -> None:
