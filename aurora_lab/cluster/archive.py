@@ -20,7 +20,7 @@ import os
 import re
 import threading
 from collections.abc import Collection, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import asdict, dataclass, field, replace
 from datetime import UTC, datetime
 from itertools import chain
@@ -558,7 +558,9 @@ def _replay(servers: Servers, spec: ServerSpec, position: int) -> str:
             connection = administrator(servers, server)
             if connection is None:
                 return False
-            with connection[0] as session:
+            row = None
+            # If the server has just been ended, the next look says so.
+            with suppress(psycopg.OperationalError), connection[0] as session:
                 row = session.execute("SELECT (pg_last_wal_replay_lsn() - '0/0')::bigint").fetchone()
             stands = int(row[0]) if row is not None and row[0] is not None else 0
             return stands >= position
