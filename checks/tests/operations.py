@@ -2,14 +2,21 @@
 
 from __future__ import annotations
 
+from functools import cache
 from typing import Any
 
+import botocore.session
 import pytest
 from botocore import xform_name
 from botocore.validate import ParamValidator
 
 from aurora_lab.region.api.errors import AwsError
-from aurora_lab.region.api.models import service_model
+
+
+@cache
+def documented_model() -> Any:
+    """RDS's model with its documentation, which the region leaves out."""
+    return botocore.session.Session().get_service_model("rds")
 
 
 class Operations:
@@ -17,7 +24,7 @@ class Operations:
 
     def __init__(self, provider: object) -> None:
         self.provider = provider
-        self.model = service_model("rds")
+        self.model = documented_model()
 
     def __call__(self, operation: str, **parameters: Any) -> Any:
         output = getattr(self.provider, xform_name(operation))(**parameters)
