@@ -128,6 +128,7 @@ def test_without_solutions_it_says_from_what_a_mistake_follows(
     assert "follows from" not in first.explanation + third.explanation
 
 
+@pytest.mark.timeout(900)  # as a lesson's proof
 @pytest.mark.ci("an early mistake in each lesson", unless="checks/lesson_")
 @pytest.mark.parametrize("lesson", PLACES.numbers())
 def test_an_early_mistake_costs_one_exercise_in_each_lesson(lesson: str, tmp_path: Path) -> None:
@@ -141,6 +142,7 @@ def test_an_early_mistake_costs_one_exercise_in_each_lesson(lesson: str, tmp_pat
     assert [name for name, *_ in found] == [exercises[1]], (graded.trouble, found)
 
 
+@pytest.mark.timeout(900)  # three runs of a lesson
 @pytest.mark.ci("notebooks answered in part", unless="checks/lesson_")
 @pytest.mark.parametrize("lesson", PLACES.numbers())
 def test_only_what_was_answered_passes(lesson: str, tmp_path: Path) -> None:
