@@ -56,7 +56,7 @@ def bench_command(
 ) -> None:
     """Measure the lab on this machine, each figure beside its floor.
 
-    It works on regions of its own, in a temporary folder, and takes some eight minutes. `bench grade`
+    It works on regions of its own, in a temporary folder, and takes some 15 minutes. `bench grade`
     grades submissions of a lesson side by side with nbgrader and otter, and takes longer.
     """
     if what == "grade":
