@@ -17,8 +17,8 @@ have finished the log. An earlier release's base may have more; a later timeline
 
 In two cases an instance's disk is read. What a volume's first writer wrote before the storage nodes followed
 is copied from its folder, once. And if log is missing, because all storage nodes were lost or one statement
-wrote far faster than they flush, the next base is a base backup of an instance, a reader if there is one; then
-nothing earlier can be restored.
+has outrun them (`rdsutils.c` holds it back), the next base is a base backup of an instance, a reader if there is one;
+then nothing earlier can be restored.
 """
 
 from __future__ import annotations

@@ -5,6 +5,7 @@
  * commits        A commit is acknowledged when the cluster volume's write quorum has it, whatever the session's
  *                synchronous_commit says. Nobody can cancel the wait: the transaction is written, and an answer
  *                would say that it is safe. Who will not wait can end the connection, and is told nothing.
+ * back-pressure  A statement waits when its log is too far ahead of the write quorum (FACTS 2.10).
  * neighbours     Other users of the machine get no session: a master password may stand in a lesson.
  * passwords      Only the administrator reads their hashes; pg_read_all_data would let everybody who has it. With
  *                rds.restrict_password_commands only members of rds_password change them.
@@ -30,12 +31,14 @@
 #include <netinet/in.h>
 #include <signal.h>
 #include <sys/socket.h>
+#include <sys/time.h>
 #include <unistd.h>
 
 #include "access/genam.h"
 #include "access/htup_details.h"
 #include "access/table.h"
 #include "access/xact.h"
+#include "access/xlog.h"
 #include "catalog/dependency.h"
 #include "catalog/indexing.h"
 #include "catalog/namespace.h"
@@ -49,12 +52,14 @@
 #include "commands/extension.h"
 #include "commands/publicationcmds.h"
 #include "executor/executor.h"
+#include "executor/instrument.h"
 #include "fmgr.h"
 #include "libpq/auth.h"
 #include "libpq/crypt.h"
 #include "miscadmin.h"
 #include "replication/syncrep.h"
 #include "replication/walsender.h"
+#include "replication/walsender_private.h"
 #include "storage/latch.h"
 #include "tcop/utility.h"
 #include "utils/acl.h"
@@ -82,6 +87,67 @@ static ClientAuthentication_hook_type next_login;
 static object_access_hook_type next_access;
 static needs_fmgr_hook_type next_function;
 
+/* A standby by name, as an RDS DB instance has, is no volume ("ANY 4 (...)"). */
+static bool
+has_volume(void)
+{
+	return SyncRepConfig != NULL && SyncRepConfig->syncrep_method == SYNC_REP_QUORUM;
+}
+
+/*
+ * Back-pressure. Without it a bulk load outruns the storage nodes, and the writer reuses log that none of them has.
+ *
+ * PostgreSQL has no hook where log is written, so a timer on processor time interrupts the process; one that waits or
+ * is idle never hears of it. A sleep in the handler is no worse than being descheduled, as long as it ends: the
+ * process may hold any lock. So without a write quorum a statement doesn't quite stand still.
+ */
+
+#define LSN_ALLOCATION_LIMIT 10000000
+#define UNPACED_BYTES (1 << 20)		/* of a process's own log, so that small statements never wait */
+#define TICK_MICROSECONDS 4000
+#define NAP_MILLISECONDS 5
+#define WAIT_MILLISECONDS 5000
+#define LOCKED_WAIT_MILLISECONDS 100
+
+static bool
+is_too_far_ahead(void)
+{
+	XLogRecPtr	quorum = *(volatile XLogRecPtr *) &WalSndCtl->lsn[SYNC_REP_WAIT_FLUSH];
+
+	return quorum != InvalidXLogRecPtr && XactLastRecEnd > quorum + LSN_ALLOCATION_LIMIT;
+}
+
+static void
+on_tick(int signal)
+{
+	static uint64 paced = 0;
+	const struct timespec nap = {0, NAP_MILLISECONDS * 1000000L};
+	int			left = InterruptHoldoffCount || CritSectionCount ? LOCKED_WAIT_MILLISECONDS : WAIT_MILLISECONDS;
+	int			own_errno = errno;
+
+	if (pgWalUsage.wal_bytes - paced < UNPACED_BYTES)
+		return;
+	for (; left > 0 && !InterruptPending && is_too_far_ahead(); left -= NAP_MILLISECONDS)
+		nanosleep(&nap, NULL);
+	if (!is_too_far_ahead())
+		paced = pgWalUsage.wal_bytes;
+	errno = own_errno;
+}
+
+static void
+start_ticks(void)
+{
+	static bool ticking = false;
+	const struct sigaction action = {.sa_handler = on_tick, .sa_flags = SA_RESTART};
+	const struct itimerval timer = {{0, TICK_MICROSECONDS}, {0, TICK_MICROSECONDS}};
+
+	if (ticking || !has_volume())
+		return;
+	ticking = true;
+	sigaction(SIGPROF, &action, NULL);
+	setitimer(ITIMER_PROF, &timer, NULL);
+}
+
 /* Commits. */
 
 static bool promised = false;	/* a commit is under way that waits for the quorum */
@@ -106,13 +172,12 @@ mask_cancel(int how)
 
 /*
  * From here until the transaction has ended, a request to cancel waits. One that has come before still takes
- * effect: nothing is written yet. A standby by name, as an RDS DB instance has, is no volume ("ANY 4 (...)").
+ * effect: nothing is written yet.
  */
 static void
 promise(void)
 {
-	if (promised || GetSessionUserId() == BOOTSTRAP_SUPERUSERID ||
-		SyncRepConfig == NULL || SyncRepConfig->syncrep_method != SYNC_REP_QUORUM)
+	if (promised || GetSessionUserId() == BOOTSTRAP_SUPERUSERID || !has_volume())
 		return;
 	promised = true;
 	wanted = synchronous_commit;
@@ -134,6 +199,7 @@ release(void)
 static void
 on_transaction(XactEvent event, void *arg)
 {
+	start_ticks();				/* every process that has a database begins with a transaction */
 	if (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE)
 		promise();
 	else if (event == XACT_EVENT_COMMIT || event == XACT_EVENT_PREPARE || event == XACT_EVENT_ABORT)

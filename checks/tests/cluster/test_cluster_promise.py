@@ -182,6 +182,25 @@ def test_a_cancel_before_the_commit_still_takes_effect(shared: SmallCluster) -> 
         assert connection.execute("SELECT to_regclass('never')").fetchone() == (None,)
 
 
+def test_a_statement_does_not_outrun_the_storage_nodes(cluster: SmallCluster) -> None:
+    """It would write 600 MB of log, of which the writer keeps 64."""
+    made(cluster)
+    load = "CREATE TABLE big AS SELECT repeat('x', 1000) FROM generate_series(1, 600000)"
+    ahead = "SELECT pg_current_wal_insert_lsn() - min(flush_lsn) FROM pg_stat_replication"
+    fault(cluster, "pause", *AWAY)
+    with cluster.connect(cluster.one, options="-c statement_timeout=3s") as connection:
+        with pytest.raises(psycopg.errors.QueryCanceled), connection.transaction(force_rollback=True):
+            connection.execute(load)
+        assert connection.execute("SELECT 1").fetchone() == (1,)
+    with cluster.plane.connect(cluster.one.resource_id) as administrator:
+        ((left_behind,),) = administrator.execute(ahead).fetchall()
+    assert 0 < left_behind < 48 << 20
+    undo(cluster, *AWAY)
+    cluster.ask(cluster.one, INSERT)
+    cluster.plane.watch.tend(60.0)
+    assert not cluster.plane.backup.archive.gap()
+
+
 def test_the_library_is_of_todays_source() -> None:
     """Where this fails: `aurora_lab/runtime/rdsutils/build.py` says how it is compiled."""
     source = build.digest().encode()
