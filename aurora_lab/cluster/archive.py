@@ -50,7 +50,7 @@ RUBBISH_SECONDS = 600.0
 _SYSTEM = slice(24, 32)
 """The bytes of a log segment with its database system's identifier; `pg_control` begins with them."""
 NOTE_SECONDS = 10.0
-"""How often `latest` is written to the file while nothing else changes."""
+"""How often `latest` is written to the file while commits come."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +87,10 @@ class Archive:
         self.steady = threading.RLock()
         """Held while a base's files are linked or changed. It is taken before any other lock."""
         self._contents: Contents | None = None
-        self._written = 0.0
+        self._written = self._taken = 0.0
+        """`latest` as the file has it, and as of the last time that log was copied."""
+        self._measured: tuple[Base | None, int] = (None, 0)
+        """A base, and its bytes."""
 
     # Reading.
 
@@ -127,6 +130,19 @@ class Archive:
         """The bytes of finished log after the segment `since`."""
         sizes = (size_of(self.log / name) for name in self.segments() if name[8:] > since[8:])
         return sum(sizes)
+
+    def base_bytes(self) -> int:
+        """The size of the newest base; 0 if there is none."""
+        bases, measured = self.contents().bases, self._measured
+        if not bases:
+            return 0
+        if measured[0] != bases[-1]:
+            measured = self._measured = bases[-1], sum(map(size_of, Path(bases[-1].data).rglob("*")))
+        return measured[1]
+
+    def is_worth_a_base(self, log_bytes: int, least: int) -> bool:
+        """Whether so much new log pays for a copy of the volume: then all copying stays in proportion to the log."""
+        return log_bytes > least and log_bytes > self.base_bytes() // 2
 
     # Adding.
 
@@ -171,9 +187,17 @@ class Archive:
             known = _till_now(self.contents())
             after = replace(known, latest=max(latest, known.latest), limits=dict(limits))
             # `latest` may be a little older in the file: after a restart the backup offers less, never more.
-            self._contents = after
+            self._contents, self._taken = after, after.latest
             if after.limits != known.limits or abs(latest - self._written) > NOTE_SECONDS:
                 self._write(after)
+
+    def note_nothing_new(self, latest: float) -> None:
+        """As `note`, if nothing was committed since. The file is only written until it covers the last commit."""
+        with self.lock:
+            known = self.contents()
+            self._contents = replace(known, latest=max(latest, known.latest))
+            if self._written < self._taken and abs(latest - self._written) > NOTE_SECONDS:
+                self._write(self._contents)
 
     def add_base(self, base: Base) -> None:
         with self.lock:

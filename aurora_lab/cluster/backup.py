@@ -1,10 +1,11 @@
 """The continuous backup of one cluster's volume, made from its storage nodes' copies of the log.
 
-An instance is only asked which storage node is furthest. Newer bases are made by replaying the log on a
+An instance is only asked which storage node is furthest, and for a checkpoint. Newer bases are made by replaying the log on a
 separate server. A storage node removes log only after the backup has it (`Archive.has`).
 
     each second         finished segments are linked; the newest one is copied as far as it is written
     after enough log    a newer base is made, so that no restore has to replay for long
+    after a pause       the same, with a checkpoint first, so that a restore has next to nothing to replay
     then                bases and log are removed if only moments before the retention period need them
 
 A large volume has only one base: each further one would take its size again, for every 128 MB of log. When the
@@ -34,13 +35,16 @@ from time import monotonic, time
 
 from aurora_lab.cluster import archive as replay
 from aurora_lab.cluster import log_copies
-from aurora_lab.cluster.archive import MOST_LOG_BYTES, Archive, BackupError, Base, number, size_of
-from aurora_lab.cluster.log_copies import HISTORY, PARTIAL, SEGMENT
+from aurora_lab.cluster.archive import MOST_LOG_BYTES, Archive, BackupError, Base, number
+from aurora_lab.cluster.connections import first_line
+from aurora_lab.cluster.log_copies import HISTORY, PARTIAL, SEGMENT, SEGMENT_BYTES
 from aurora_lab.cluster.quorum import NAMES, READ_QUORUM, WRITE_QUORUM, NoReadQuorumError
 from aurora_lab.cluster.servers import Servers
 from aurora_lab.cluster.storage_nodes import NodeRecords, StorageNodes
-from aurora_lab.cluster.types import ClusterError
+from aurora_lab.cluster.types import ClusterError, NotReachableError
 from aurora_lab.runtime.files import shares_blocks
+from aurora_lab.runtime.later import psycopg
+from aurora_lab.runtime.patience import wait_until
 
 BASE_BYTES = 128 << 20
 """About how much log there is between two bases at most; replaying it takes a few seconds."""
@@ -48,10 +52,14 @@ LARGE_BYTES = 512 << 20
 """The size from which a base is no longer copied to make a newer one."""
 STEP_BYTES = 512 << 20
 """The most log that is replayed on a base at once: until that is done, the disk has both, and snapshots wait."""
-QUIET_BYTES, QUIET_SECONDS = 4 << 20, 2.0
-"""Where copies share blocks, so much log is worth a base after such a pause: then a clone has little to replay."""
+QUIET_SECONDS = 2.0
+"""How long a pause in the log is, at least."""
+QUIET_BYTES, SHARING_QUIET_BYTES = 32 << 20, 4 << 20
+"""How much log to replay is worth a base after a pause: where that is a copy, and where it shares its blocks."""
 RETRY_SECONDS = 30.0
 """How long after a failure a base is tried again."""
+CHECKPOINT_SECONDS, SWITCH_SECONDS = 60.0, 5.0
+_SWITCH = "SELECT pg_walfile_name(l - 1), (l - '0/0')::bigint FROM pg_switch_wal() AS l"
 _TICK_SECONDS = 0.02
 _TOO_FEW = "A newer base of the backup has to wait: too few storage nodes have its log."
 
@@ -70,8 +78,6 @@ class Backup:
         self._not_before = 0.0
         self._judged_by = ""
         """The timeline history that the newest base was last compared with."""
-        self._measured: tuple[Base | None, int] = (None, 0)
-        """A base, and its bytes."""
         self._shares: bool | None = None
 
     @property
@@ -122,19 +128,20 @@ class Backup:
             with self._taking:
                 self.archive.export(target, until)
 
-    def tend(self, earliest: float) -> None:
+    def tend(self, earliest: float) -> bool:
         """Make a newer base if one is due, and remove bases and log that no restore from `earliest` on needs.
 
-        Raises ClusterError, ToolError, ServerStartError.
+        False if a base waits for a pause. Raises ClusterError, ToolError, ServerStartError.
         """
         if not self._servers.layout.folder.exists():
-            return
+            return True
         due = self._due()
         if due and monotonic() > self._not_before and self._records.epoch():
             self._not_before = monotonic() + RETRY_SECONDS
             due()
             self._not_before = 0.0
         self.archive.prune(earliest)
+        return not self._waits_for_pause()
 
     def make_base(self) -> None:
         """Make a newer base from the last one and the log since or, if log is missing, from an instance.
@@ -154,17 +161,52 @@ class Backup:
         bases = self.archive.contents().bases
         if not bases or self._gap():
             return self._close_gap
+        if self._waits_for_pause() and self._is_quiet():
+            return self._base_after_pause
         behind = self.archive.log_bytes(bases[-1].end_log)
-        if behind > QUIET_BYTES and self._shares_blocks():
-            return self.make_base if behind > BASE_BYTES or self._is_quiet() else None
         if behind <= BASE_BYTES:
             return None
-        # Other clusters need the template as it is.
-        own = Path(bases[-1].data).is_relative_to(self.archive.folder)
-        if not own or self._bytes_of(bases[-1]) < LARGE_BYTES:
+        if self._may_copy(bases[-1]):
             return self.make_base
         # With that much log, `prune` removes all earlier bases.
         return self._advance if behind > MOST_LOG_BYTES and len(bases) == 1 else None
+
+    def _may_copy(self, base: Base) -> bool:
+        """Other clusters need the template as it is, so that is never moved forward."""
+        own = Path(base.data).is_relative_to(self.archive.folder)
+        return not own or self._shares_blocks() or self.archive.base_bytes() < LARGE_BYTES
+
+    def _waits_for_pause(self) -> bool:
+        """Whether a restore would replay enough for a base after the next pause, and one can be had then."""
+        bases = self.archive.contents().bases
+        if not bases or not self._may_copy(bases[-1]):
+            return False
+        replayed = self.archive.log_bytes(bases[-1].first_log)
+        if self._shares_blocks():
+            worth = replayed > SHARING_QUIET_BYTES
+        else:
+            worth = replayed > QUIET_BYTES and replayed > self.archive.base_bytes() // 4
+        writes = self._servers.open_writer() is not None
+        return worth and writes and len(self._records.witnesses()) >= WRITE_QUORUM
+
+    def _base_after_pause(self) -> None:
+        """Replay on a base begins at its last checkpoint, and rewrites each page that was changed since."""
+        writer = self._servers.open_writer()
+        if writer is None:
+            return
+        try:
+            # Not in the kept session, which measures the writer each second.
+            with self._servers.sessions.open(writer, seconds=CHECKPOINT_SECONDS) as connection:
+                connection.execute("CHECKPOINT")
+                ((segment, position),) = connection.execute(_SWITCH)
+        except psycopg.Error as error:
+            raise NotReachableError(f"{writer} made no checkpoint ({first_line(error)}).") from error
+        copies = [self._nodes.copy(node) / segment for node in NAMES]
+        wait_until(lambda: sum(map(Path.exists, copies)) >= WRITE_QUORUM, SWITCH_SECONDS)
+        self.take(writer)
+        if not self._gap():
+            self._sweep()
+            self._base_of_log(position)
 
     def _close_gap(self) -> None:
         """Take a base from an instance if log is missing, unless another thread has just done so."""
@@ -185,11 +227,6 @@ class Backup:
     def _is_quiet(self) -> bool:
         """Whether no log has come for a while; any that does changes the names in its folder."""
         return time() - self.archive.log.stat().st_mtime > QUIET_SECONDS
-
-    def _bytes_of(self, base: Base) -> int:
-        if self._measured[0] != base:
-            self._measured = base, sum(map(size_of, Path(base.data).rglob("*")))
-        return self._measured[1]
 
     def _advance(self) -> None:
         """Move the only base forward, so that a quarter less than the most log is left."""
@@ -281,7 +318,8 @@ class Backup:
                 if not file.exists():  # The writer has reused the file, perhaps during the copy.
                     (self.archive.log / file.name).unlink()
 
-    def _base_of_log(self) -> None:
+    def _base_of_log(self, position: int = 0) -> None:
+        """`position`: the end of a record that has to be in it, if a write quorum has finished its segment."""
         archive, servers = self.archive, self._servers
         layout, runtime = servers.layout, servers.runtime
         at, base = time(), archive.contents().bases[-1]
@@ -296,7 +334,9 @@ class Backup:
                 if SEGMENT.match(file.name) and (file.suffix == PARTIAL or file.name[8:] > end[8:]):
                     file.unlink()
             data = work / "data"
-            first_log = replay.forward(servers, image, data, log_copies.start_of(end, 1 << 20))
+            start = log_copies.start_of(end, SEGMENT_BYTES)
+            reach = position if start < position <= start + SEGMENT_BYTES else start
+            first_log = replay.forward(servers, image, data, reach)
             self._add(data, Base("", first_log, end, at))
             log.info("a base of the backup was made of %s and the log until %s", base.first_log, end)
         finally:
@@ -309,8 +349,7 @@ class Backup:
         if not running:
             raise BackupError("Log is missing from the backup, and there is no instance to take a base from.")
         source = next((name for name in running if layout.is_standby(name)), running[0])
-        bases = self.archive.contents().bases
-        if bases and self._bytes_of(bases[-1]) >= LARGE_BYTES:
+        if self.archive.contents().bases and self.archive.base_bytes() >= LARGE_BYTES:
             # No restore uses it any more, and the disk needn't have room for both.
             self.archive.drop_bases(BASE_BYTES)
         work = layout.new(layout.volume / "base")

@@ -201,7 +201,7 @@ class DatabasePlane(PostgreSqlPlane):
 SEGMENT_BYTES = 1 << 20
 """The length of a segment of the lab's log."""
 BASE_BYTES = 128 << 20
-"""The approximate amount of log between two bases, at most."""
+"""The least log between two bases."""
 _POSITION = "SELECT pg_walfile_name(l), (l - '0/0')::bigint FROM pg_current_wal_lsn() AS l"
 
 
@@ -237,7 +237,8 @@ class DatabaseBackup:
         """Copy new log, make a newer base if one is due, and remove what is only needed before `earliest`."""
         self.take(server)
         with self._taking:
-            if self.archive.log_bytes(self.archive.contents().bases[-1].end_log) > BASE_BYTES:
+            behind = self.archive.log_bytes(self.archive.contents().bases[-1].end_log)
+            if self.archive.is_worth_a_base(behind, BASE_BYTES):
                 self._add_base(server.lower(), anew=False)
         self.archive.prune(earliest)
 
@@ -254,7 +255,7 @@ class DatabaseBackup:
         layout, at = self._plane.layout, time()
         ((named, position),) = self._plane.servers.sessions.rows(server, _POSITION)
         if self._reached == (server, position):
-            self.archive.note(at, layout.limits().ever)
+            self.archive.note_nothing_new(at)
             return
         # Between two segments, PostgreSQL's versions name different ones.
         current = f"{named[:8]}{position >> 32:08X}{(position & 0xFFFFFFFF) // SEGMENT_BYTES:08X}"

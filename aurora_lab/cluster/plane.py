@@ -53,8 +53,11 @@ class Backup(Protocol):
         """Copy new log: afterwards the backup has every commit that was acknowledged before the call."""
 
     def export(self, target: Path, writer: str | None, until: float | None = None) -> None: ...
-    def tend(self, earliest: float) -> None:
-        """Make a newer base if one is due, and remove what no restore from `earliest` on needs."""
+    def tend(self, earliest: float) -> bool:
+        """Make a newer base if one is due, and remove what no restore from `earliest` on needs.
+
+        False if it has to be called again even if no more log comes.
+        """
 
 
 class Watch(ABC):

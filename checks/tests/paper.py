@@ -110,10 +110,10 @@ class PaperPlane:
             lock=threading.RLock(),
             window=lambda: (0.0, 1.0),
             contents=lambda: contents,
-            note=lambda _latest, _limits: None,
+            note_nothing_new=lambda _latest: None,
             delete=lambda: None,
         )
-        self.backup = SimpleNamespace(tend=lambda _earliest: None, archive=archive)
+        self.backup = SimpleNamespace(tend=lambda _earliest: True, archive=archive)
 
     def create_volume(self, master: Master, _database: str | None = None) -> None:
         self.volume = True

@@ -26,8 +26,8 @@ ROWS = 120_000
 LARGE_ROWS = 4_600_000
 """About 3 GB."""
 DEADLINE_SECONDS = 600.0
-REST_SECONDS, SHARING_REST_SECONDS = 4.0, 14.0
-"""For how long a disk at rest hasn't changed. Where copies share blocks, a base follows within 12 s of a load."""
+REST_SECONDS = 6.0
+"""For how long a disk at rest hasn't changed: a base of the backup may follow a load after three or four."""
 _LOOK_SECONDS = 0.01
 _FILL = "CREATE TABLE big AS SELECT i, repeat(md5(i::text), 20) AS t FROM generate_series(1, %d) AS i"
 _COPY = "a plain copy of its files, flushed"
@@ -50,11 +50,10 @@ def measure(bench: Bench) -> list[Row]:
 def _load(cluster: ProgramCluster, rows: int) -> int:
     """Fill a table, and wait until the disk is at rest. Returns the most bytes that the region had meanwhile."""
     loaded = threading.Event()
-    rest = SHARING_REST_SECONDS if shares_blocks(cluster.home.data) else REST_SECONDS
 
     def watch() -> int:
         sizes, since = [0], monotonic()
-        while monotonic() - since < rest:
+        while monotonic() - since < REST_SECONDS:
             sizes.append(_disk(cluster.home.data))
             if abs(sizes[-1] - sizes[-2]) > MEBIBYTE or not loaded.is_set():
                 since = monotonic()

@@ -37,7 +37,7 @@ from aurora_lab.runtime.patience import wait_until
 from aurora_lab.runtime.ports import free_server_port
 
 BASE_BYTES = 256 << 20
-"""How much log there is between two bases at most; replaying it takes some seconds."""
+"""The least log between two bases; replaying it takes some seconds."""
 _RETENTION = "SELECT MAX(value) FROM mysql.rds_configuration WHERE name = 'binlog retention hours'"
 log = logging.getLogger(__name__)
 
@@ -151,18 +151,19 @@ class MySqlBackup:
         self._copy_volume(making / "base", writer)
         making.rename(target)
 
-    def tend(self, earliest: float) -> None:
+    def tend(self, earliest: float) -> bool:
         """Link new log; make a newer base if one is due, and remove what no restore from `earliest` on needs."""
         with self._taking:
             self.take(None)
             bases, writer = self.archive.contents().bases, self._servers.open_writer()
-            due = not bases or self.archive.log_bytes(bases[-1].first_log) > BASE_BYTES
-            if due and writer is not None:
+            behind = self.archive.log_bytes(bases[-1].first_log) if bases else 0
+            if writer is not None and (not bases or self.archive.is_worth_a_base(behind, BASE_BYTES)):
                 self.make_base(writer)
             self.archive.prune(earliest)
             bases = self.archive.contents().bases
             if writer is not None and bases:
                 self._purge(writer, bases[0].first_log)
+        return True
 
     def _purge(self, writer: str, first: str) -> None:
         """Have the writer remove log that the backup has removed, unless it is to keep that for longer."""

@@ -211,7 +211,7 @@ class ClusterWorker(Worker[Cluster]):
         """Record the metrics of all that was measured just now."""
         self.scaling.adjust(self.plane, charge, instances, self.writer(charge))
         self.meters.sample(charge, instances)
-        if len(self.measurements) > 1:
+        if len(self.measurements) > 1 and not self.quiet.reached():
             self.publish(charge)
         self.volume.when_due(self.quiet.reached())
         self.injections.look()
@@ -313,7 +313,7 @@ class VolumeCare:
         # All commits acknowledged so far are in the backup. Using it may take a while.
         if archive.lock.acquire(blocking=False):
             try:
-                archive.note(pulse.at, archive.contents().limits)
+                archive.note_nothing_new(pulse.at)
             finally:
                 archive.lock.release()
         self._sample(datetime.fromtimestamp(pulse.at, UTC))
@@ -360,7 +360,7 @@ class VolumeCare:
         clusters = region.store.view(CLUSTER).values()
         restores = [item["_lab"].get("restore") or {} for item in clusters]
         in_use = any(restore.get("resource") == worker.resource_id for restore in restores)
-        worker.plane.backup.tend(0.0 if in_use else earliest_moment(region, cluster))
+        done = worker.plane.backup.tend(0.0 if in_use else earliest_moment(region, cluster))
         if monotonic() < self._next_count:
             return False
         self._next_count = monotonic() + COUNT_SECONDS
@@ -368,7 +368,7 @@ class VolumeCare:
         worker.plane.watch.measure_bytes()
         # Data written during the count may be missing from it.
         self._sample(began)
-        return True
+        return done
 
     def _sample(self, at: datetime) -> None:
         """Once in a lab minute, record the volume's size at `at` as a metric."""

@@ -353,22 +353,52 @@ def test_a_large_base_that_no_log_leads_on_from_goes_before_the_next_comes(
     assert not archive.gap()
 
 
-def test_where_copies_share_blocks_a_base_follows_a_pause(
-    cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize("shares", [False, True])
+def test_after_a_pause_a_restore_has_next_to_nothing_to_replay(
+    cluster: SmallCluster, embedded_ground: Ground, image: Path, monkeypatch: pytest.MonkeyPatch, shares: bool
 ) -> None:
-    monkeypatch.setattr(backup, "QUIET_BYTES", 1 << 20)
+    monkeypatch.setattr(backup, "QUIET_BYTES", 8 << 20)
     monkeypatch.setattr(backup, "QUIET_SECONDS", 3600.0)
-    monkeypatch.setattr(backup, "shares_blocks", lambda _folder: True)
+    monkeypatch.setattr(backup, "shares_blocks", lambda _folder: shares)
     cluster.start()
-    archive = cluster.plane.backup.archive
-    write_segments(cluster, 1, 2, 3)
-    cluster.plane.backup.tend(0.0)
+    plane, archive = cluster.plane, cluster.plane.backup.archive
+    write_segments(cluster, 1)
+    assert plane.backup.tend(0.0), "too little log to wait for a pause"
+    cluster.ask(cluster.one, "CREATE TABLE big AS SELECT repeat('x', 1000) FROM generate_series(1, 15000)")
+    plane.watch.tend(60.0)
+    assert not plane.backup.tend(0.0)
     assert len(archive.contents().bases) == 1
     os.utime(archive.log, (0, 0))
-    cluster.plane.backup.tend(0.0)
-    newest = archive.contents().bases[-1]
-    assert archive.log_bytes(newest.end_log) == 0
+    assert plane.backup.tend(0.0)
+    _, newest = archive.contents().bases
+    assert archive.log_bytes(newest.first_log) <= 1 << 20
     assert not list(Path(newest.data).glob("pg_wal/0*")), "the log is in the backup once"
+    cluster.ask(cluster.one, "INSERT INTO t SELECT count(*) FROM big")
+    plane.export(image)
+    assert rows_of(embedded_ground, cluster, image) == [1, 15000]
+
+
+def test_a_base_is_worth_its_copy_after_half_its_size_in_log(embedded_ground: Ground, tmp_path: Path) -> None:
+    archive = Archive(embedded_ground.runtime, tmp_path / "backup")
+    (data := tmp_path / "base").mkdir()
+    (data / "table").write_bytes(bytes(1000))
+    archive.begin(Base(str(data), "0" * 24, "0" * 24, 1.0))
+    assert [archive.is_worth_a_base(log, 100) for log in (100, 500, 501)] == [False, False, True]
+    assert not archive.is_worth_a_base(600, 600)
+
+
+def test_an_idle_backup_is_written_until_it_covers_the_last_commit(
+    embedded_ground: Ground, tmp_path: Path
+) -> None:
+    archive = Archive(embedded_ground.runtime, tmp_path / "backup")
+    archive.note(100.0, {})
+    archive.note(101.0, {})
+    kept = []
+    for moment in (102.0, 120.0, 500.0):
+        archive.note_nothing_new(moment)
+        assert archive.contents().latest == moment
+        kept.append(Archive(archive.runtime, archive.folder).contents().latest)
+    assert kept == [100.0, 120.0, 120.0]
 
 
 def test_a_base_that_is_being_made_can_be_abandoned(cluster: SmallCluster) -> None:
