@@ -1,7 +1,7 @@
 """The continuous backup of one cluster's volume, made from its storage nodes' copies of the log.
 
-An instance is only asked which storage node is furthest, and for a checkpoint. Newer bases are made by replaying the log on a
-separate server. A storage node removes log only after the backup has it (`Archive.has`).
+An instance is only asked which storage node is furthest, and for a checkpoint. Newer bases are made by
+replaying the log on a separate server. A storage node removes log only after the backup has it (`Archive.has`).
 
     each second         finished segments are linked; the newest one is copied as far as it is written
     after enough log    a newer base is made, so that no restore has to replay for long

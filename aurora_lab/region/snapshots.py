@@ -279,6 +279,10 @@ def share(
 
 log = logging.getLogger(__name__)
 RETRY_SECONDS = 1.0
+FIRST_SECONDS = 30.0
+"""Lab seconds after the creation until the first automated snapshot."""
+QUIET_LOOK_SECONDS = 5.0
+"""The longest rest while no database is in use. A new one is seen by the time that its first snapshot is due."""
 PATIENCE_SECONDS = 120.0
 """The time after which a snapshot that can't be made counts as failed."""
 
@@ -304,6 +308,11 @@ class Keeper(WatchingPart, Generic[S]):
             if snapshot["Status"] in PASSING and not self._finishing:
                 waiting = not self._try(snapshot) or waiting
         return waiting
+
+    def rest(self, *, busy: bool) -> float:
+        """The seconds until the next look."""
+        first = self.region.clock.real(FIRST_SECONDS)
+        return RETRY_SECONDS if busy else min(max(RETRY_SECONDS, first), QUIET_LOOK_SECONDS)
 
     @abstractmethod
     def make(self, snapshot: S) -> None:

@@ -72,6 +72,10 @@ class PaperArchive:
     def window(self) -> tuple[float, float] | None:
         return self.moments
 
+    def note_nothing_new(self, latest: float) -> None:
+        assert self.moments is not None
+        self.moments = (self.moments[0], max(latest, self.moments[1]))
+
     def delete(self) -> None:
         self.moments = None
 

@@ -38,6 +38,7 @@ from aurora_lab.region.resources.shapes import (
     ServerlessV2ScalingConfigurationInfo,
     VpcSecurityGroupMembership,
 )
+from aurora_lab.region.snapshots import FIRST_SECONDS
 from aurora_lab.region.state.clock import timestamp
 from aurora_lab.region.state.common import (
     MINUTES_A_DAY,
@@ -215,8 +216,6 @@ def security_groups(identifiers: list[str] | None) -> list[VpcSecurityGroupMembe
 
 DAY_SECONDS = 86_400.0
 """Lab seconds in a day of the retention period, and the longest time between two automated snapshots."""
-FIRST_SECONDS = 30.0
-"""Lab seconds after the creation until the first automated snapshot."""
 _SHOWN_SECONDS = 0.001
 """The API's times have milliseconds."""
 

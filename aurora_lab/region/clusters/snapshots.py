@@ -11,7 +11,6 @@ from aurora_lab.cluster.archive import Archive, BackupError, copy_image
 from aurora_lab.cluster.types import ClusterError
 from aurora_lab.region.api.errors import no_answer
 from aurora_lab.region.clusters.documents import (
-    FIRST_SECONDS,
     earliest_moment,
     forget_backup,
     get_cluster,
@@ -37,7 +36,6 @@ from aurora_lab.region.resources.documents import (
 from aurora_lab.region.resources.shapes import Tag
 from aurora_lab.region.snapshots import (
     OF_CLUSTERS,
-    RETRY_SECONDS,
     Keeper,
     describe,
     find_snapshot,
@@ -249,10 +247,6 @@ def _is_restored(region: RegionState, identifier: str) -> bool:
 # the backup has its data  the snapshot can be restored and copied                           → available
 # past the retention time  it is removed, and so is the old backup of a deleted cluster
 
-LOOK_SECONDS = 1.0
-QUIET_LOOK_SECONDS = 5.0
-"""The longest rest while no cluster is in use. A new one is seen by the time that its first snapshot is due."""
-
 
 class SnapshotKeeper(Keeper[ClusterSnapshot]):
     actions = ("aurora_lab.region.clusters.snapshots:SnapshotActions",)
@@ -283,9 +277,7 @@ class SnapshotKeeper(Keeper[ClusterSnapshot]):
             in_use |= cluster["Status"] == "creating"
         for retained in self.region.store.all(RETAINED_BACKUP):
             self._tend_retained(retained)
-        if failed or in_use:
-            return RETRY_SECONDS if failed else LOOK_SECONDS
-        return min(max(LOOK_SECONDS, self.region.clock.real(FIRST_SECONDS)), QUIET_LOOK_SECONDS)
+        return self.rest(busy=failed or in_use)
 
     def wake_owner(self, snapshot: ClusterSnapshot) -> None:
         """Wake the cluster's worker, whose deletion may wait for this snapshot."""

@@ -57,8 +57,7 @@ from aurora_lab.region.workers.meters import BILLED_IO
 from aurora_lab.region.workers.troubles import explain
 from aurora_lab.region.workers.worker import end_step
 from aurora_lab.runtime.base import RuntimeUnavailableError, ServerStartError, ToolError
-from aurora_lab.runtime.patience import wait_until
-from aurora_lab.runtime.unwanted import LOOK_SECONDS, ended_if
+from aurora_lab.runtime.unwanted import ended_if
 
 log = logging.getLogger(__name__)
 GIVEN_UP = ("failed", "incompatible-restore")
@@ -419,27 +418,15 @@ def _group_statuses(
 #     a reader                 it is removed
 #     the writer, not all      a reader takes over first
 
-ENDING_SECONDS = 2.0
-"""How long one pass waits for a step whose work it has ended."""
-
 
 def _end_unwanted(worker: ClusterWorker, cluster: Cluster) -> None:
     """End the steps beside the worker's that make what is to be deleted: a reader, a base of the backup."""
     for item in worker.instances(cluster):
         if item["DBInstanceStatus"] == "deleting" and _is_reader(cluster, item):
-            _end_beside(worker, item["DbiResourceId"], item["DbiResourceId"])
+            worker.end_beside(item["DbiResourceId"], item["DbiResourceId"])
     kept = cluster["_lab"].get("keep_backup") or cluster["_lab"].get("final_snapshot")
     if cluster["Status"] == "deleting" and not kept:
-        _end_beside(worker, "backup", None)
-
-
-def _end_beside(worker: ClusterWorker, step: str, reader: str | None) -> None:
-    def is_over() -> bool:
-        if worker.background.busy(step):
-            worker.plane.abandon(reader)
-        return not worker.background.busy(step)
-
-    wait_until(is_over, ENDING_SECONDS, LOOK_SECONDS)
+        worker.end_beside("backup", None)
 
 
 def empty(worker: ClusterWorker, cluster: Cluster) -> bool:

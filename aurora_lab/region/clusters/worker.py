@@ -66,6 +66,7 @@ from aurora_lab.region.state.subscriptions import with_workers
 from aurora_lab.region.store import thawed
 from aurora_lab.region.workers.capacity import IdleTimes, Scaling
 from aurora_lab.region.workers.meters import SAMPLE_LAB_SECONDS, Used
+from aurora_lab.region.workers.quiet import QUIET_AGAIN_SECONDS
 from aurora_lab.region.workers.troubles import BESIDE
 from aurora_lab.region.workers.worker import Background, Worker, Workers, as_booted, end_step
 from aurora_lab.runtime.base import ServerStartError
@@ -266,8 +267,8 @@ def worker_of(region: RegionState, cluster: Cluster) -> ClusterWorker:
 
 COUNT_SECONDS = 2.0
 """Real seconds between two counts of a volume's bytes."""
-AGAIN_SECONDS, QUIET_AGAIN_SECONDS = 10.0, 300.0
-"""Real seconds after which the volume is checked even if its writer reports nothing new, or its cluster is quiet."""
+AGAIN_SECONDS = 10.0
+"""Real seconds after which the volume is checked even if its writer reports nothing new."""
 REPAIR_LAB_SECONDS = 10.0
 """The time after which a destroyed storage node is rebuilt automatically (FACTS 2.3)."""
 

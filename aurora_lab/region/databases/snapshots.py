@@ -31,11 +31,11 @@ from aurora_lab.region.resources.documents import (
     source_of,
 )
 from aurora_lab.region.resources.shapes import Tag
-from aurora_lab.region.snapshots import OF_INSTANCES, RETRY_SECONDS, Keeper, put_new, show
+from aurora_lab.region.snapshots import OF_INSTANCES, Keeper, put_new, show
 from aurora_lab.region.state.clock import timestamp
 from aurora_lab.region.state.region_state import RegionState
 from aurora_lab.region.store import picked
-from aurora_lab.region.workers.worker import worker_of_instance
+from aurora_lab.region.workers.worker import Workers, worker_of_instance
 
 OF_THE_INSTANCE = (
     "AllocatedStorage",
@@ -163,13 +163,16 @@ class DatabaseSnapshots(Keeper[InstanceSnapshot]):
 
     def look(self) -> float | None:
         """Continue all unfinished snapshots, and manage the automated ones; None if there are none."""
-        waiting = self.go_on()
+        busy, there = self.go_on(), False
         for instance in self.region.store.view(INSTANCE).values():
             if is_database(instance) and source_of(instance) is None:
-                waiting = True
+                there = True
+                worker = self.region.part(Workers).find(instance["_lab"]["plane"])
+                quiet = instance["DBInstanceStatus"] == "stopped" or (worker and worker.quiet.reached())
+                busy = busy or not quiet
                 if instance["DBInstanceStatus"] not in ("creating", "deleting"):
                     self._tend_automated(instance)
-        return RETRY_SECONDS if waiting else None
+        return self.rest(busy=busy) if busy or there else None
 
     def wake_owner(self, snapshot: InstanceSnapshot) -> None:
         """Wake the instance's worker: its stop or deletion may wait for this snapshot."""

@@ -67,6 +67,7 @@ from aurora_lab.region.store import Document
 from aurora_lab.region.workers.troubles import explain
 from aurora_lab.region.workers.worker import end_step
 from aurora_lab.runtime.base import ServerStartError
+from aurora_lab.runtime.unwanted import ended_if
 
 # Parameters of RDS DB instances: writes the values of their DB parameter groups for their servers.
 
@@ -105,6 +106,8 @@ def _create(worker: DatabaseWorker, member: Instance) -> bool:
     try:
         return _made(worker, member)
     except Exception as error:
+        if _is_deleting(worker, member):
+            return True
         if worker.troubles.lasting() < PATIENCE_SECONDS:
             raise
         name, why = member["DBInstanceIdentifier"], explain(error, "Its server").rstrip(".")
@@ -113,13 +116,20 @@ def _create(worker: DatabaseWorker, member: Instance) -> bool:
         return True
 
 
+def _is_deleting(worker: DatabaseWorker, member: Instance) -> bool:
+    return reread(worker, member)["DBInstanceStatus"] == "deleting"
+
+
 def _made(worker: DatabaseWorker, member: Instance) -> bool:
     server = server_of(member)
     if source_of(member) is not None:
         return worker.background.start(server, lambda: _created_replica(worker, member))
     try:
-        make_volume(worker, member)
+        with ended_if(partial(_is_deleting, worker, member), worker.plane.abandon):
+            make_volume(worker, member)
     except BackupError as error:
+        if _is_deleting(worker, member):
+            return True
         worker.tell(f"The DB instance could not be restored: {error}", "failure")
         settled(worker, member, "incompatible-restore")
         return True
@@ -165,12 +175,15 @@ def _delete(worker: DatabaseWorker, member: Instance) -> bool:
         return False
     for server in servers_of(member):
         worker.set_serving(server, False)
+        worker.end_beside(server, server)
         worker.started.discard(server)
         if source_of(member) is not None:
             worker.plane.remove(server, keep_volume=False)
     if source_of(member) is None:
+        worker.end_beside("backup", None)
         worker.background.wait()
         worker.plane.delete()
+        region.runtime.remove_tree(restores_folder(region, worker.resource_id))
         worker.backup.archive.delete()
         region.part(DatabaseSnapshots).forget_automated(member["DbiResourceId"])
     with region.store.transaction():

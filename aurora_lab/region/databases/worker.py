@@ -5,15 +5,18 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 from pathlib import Path
+from time import monotonic
 
 from aurora_lab.cluster.archive import BackupError
 from aurora_lab.cluster.database import DatabaseBackup, DatabasePlane
+from aurora_lab.cluster.plane import Pulse
 from aurora_lab.cluster.types import InstanceSpec, Measurement
 from aurora_lab.region.clusters.documents import earliest_moment
 from aurora_lab.region.parameters.actions import effective_parameters
 from aurora_lab.region.resources.documents import INSTANCE, Instance, family, server_of, servers_of, source_of
 from aurora_lab.region.state.region_state import RegionState
 from aurora_lab.region.workers.meters import Used
+from aurora_lab.region.workers.quiet import QUIET_AGAIN_SECONDS
 from aurora_lab.region.workers.worker import Worker, Workers, as_booted
 
 Family = list[Instance]
@@ -32,6 +35,8 @@ class DatabaseWorker(Worker[Family]):
         self.database = self.plane
         folder = region.home.bucket / "db-backups" / resource_id.lower()
         self.backup = DatabaseBackup(region.runtime, self.database, folder)
+        self._backed_up: tuple[Pulse | None, float] = (None, 0.0)
+        """The primary's figures when the backup was last brought up to date, and until when that is enough."""
 
     def current(self) -> Family | None:
         """The present family, the source first; None if no instance is left."""
@@ -55,7 +60,14 @@ class DatabaseWorker(Worker[Family]):
     def sample(self, charge: Family, instances: list[Instance]) -> None:  # noqa: ARG002
         """Record the metrics of all that was measured just now."""
         self.meters.sample(None, instances)
-        self.look_after_volume()
+        pulse, (known, until) = self.plane.pulse(), self._backed_up
+        if pulse is None or pulse != known or monotonic() > until or not self.quiet.reached():
+            self.look_after_volume()
+        elif self.backup.archive.window() is not None:
+            self.backup.archive.note_nothing_new(pulse.at)
+
+    def may_be_quiet(self, charge: Family) -> bool:
+        return all(map(_is_at_ease, charge))
 
     def until_prune(self) -> float:
         """Infinite: outdated parts are removed once an instance runs again."""
@@ -76,7 +88,7 @@ class DatabaseWorker(Worker[Family]):
         return next((item for item in members if source_of(item) is None), None)
 
     def _tend_backup(self) -> None:
-        member = self.primary()
+        member, pulse = self.primary(), self.plane.pulse()
         if member is None or member["DBInstanceStatus"] != "available" or member["_lab"]["failover"]:
             return
         if not member["BackupRetentionPeriod"]:
@@ -89,6 +101,7 @@ class DatabaseWorker(Worker[Family]):
             ]
             in_use = any(restore.get("resource") == self.resource_id for restore in restores)
             self.backup.tend(server_of(member), 0.0 if in_use else earliest_moment(self.region, member))
+        self._backed_up = pulse, monotonic() + QUIET_AGAIN_SECONDS
 
     def source(self, member: Instance) -> Instance | None:
         return self.region.store.view(INSTANCE).get(source_of(member) or "")
@@ -118,6 +131,12 @@ class DatabaseWorker(Worker[Family]):
         if server not in self.started:
             return False
         return not self.plane.running(server) or self.unresponsive(server)
+
+
+def _is_at_ease(member: Instance) -> bool:
+    private = member["_lab"]
+    complete = not private["failover"] and (not private["standby"] or private["synchronous"])
+    return member["DBInstanceStatus"] == "available" and complete and not member["PendingModifiedValues"]
 
 
 def _server(member: Instance, server: str) -> Instance:

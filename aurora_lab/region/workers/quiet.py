@@ -1,4 +1,4 @@
-"""Whether a cluster with running servers is quiet: nobody is connected, nothing is written, nothing is wrong.
+"""Whether a running cluster or RDS instance is quiet: nobody is connected, nothing is written, nothing is wrong.
 
 A quiet cluster is measured once in a lab minute instead of each second, which its metrics need, and the region's
 sessions on its servers are closed in between. A client of one of its endpoints, a request or the end of a server wakes
@@ -15,6 +15,8 @@ STILL_SECONDS = 10.0
 """How long nothing has to happen: longer than the pauses of somebody who is at work."""
 SHORTEST_SECONDS, LONGEST_SECONDS = 3.0, 6.0
 """The limits of a quiet worker's rest. For a shorter one, opening the sessions again would cost more than it saves."""
+QUIET_AGAIN_SECONDS = 300.0
+"""After how long a quiet cluster's storage and backup are checked all the same."""
 
 
 class Quiet:

@@ -47,6 +47,8 @@ from aurora_lab.region.workers.meters import SAMPLE_LAB_SECONDS, Meters, Used
 from aurora_lab.region.workers.quiet import LONGEST_SECONDS as LONGEST_QUIET
 from aurora_lab.region.workers.quiet import SHORTEST_SECONDS, Quiet
 from aurora_lab.region.workers.troubles import BESIDE, Troubles, problem
+from aurora_lab.runtime.patience import wait_until
+from aurora_lab.runtime.unwanted import LOOK_SECONDS
 
 # Steps that a worker runs beside its main ones: a base backup, for example, must not delay a failover.
 
@@ -183,6 +185,8 @@ MEASURE_SECONDS = 1.0
 """Real seconds between two measurements of every instance."""
 UNRESPONSIVE_LAB_SECONDS = 30.0
 """How long a server may live without answering before it counts as dead."""
+ENDING_SECONDS = 2.0
+"""How long one pass waits for a step whose work it has ended."""
 
 Charge = TypeVar("Charge")
 """What a worker is responsible for: a cluster, or the instances of a family."""
@@ -257,9 +261,9 @@ class Worker(threading.Thread, ABC, Generic[Charge]):
         """Whether an instance that answers may serve clients."""
         return True
 
-    def may_be_quiet(self, _charge: Charge) -> bool:
+    @abstractmethod
+    def may_be_quiet(self, charge: Charge) -> bool:
         """Whether the documents allow for fewer measurements while nothing happens."""
-        return False
 
     @abstractmethod
     def sample(self, charge: Charge, instances: list[Instance]) -> None:
@@ -398,6 +402,16 @@ class Worker(threading.Thread, ABC, Generic[Charge]):
             instance["DBInstanceIdentifier"],
             lambda item: item.update(fields),  # type: ignore[typeddict-item]
         )
+
+    def end_beside(self, step: str, reader: str | None) -> None:
+        """End a step beside the worker's, if it runs: one that makes a reader, or else a base of the backup."""
+
+        def is_over() -> bool:
+            if self.background.busy(step):
+                self.plane.abandon(reader)
+            return not self.background.busy(step)
+
+        wait_until(is_over, ENDING_SECONDS, LOOK_SECONDS)
 
     def set_serving(self, resource_id: str, serving: bool) -> None:
         """Note whether an instance accepts connections, and update the endpoints."""

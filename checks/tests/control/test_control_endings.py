@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Iterator
 from pathlib import Path
 from types import SimpleNamespace
@@ -16,6 +17,7 @@ from aurora_lab.region.clusters.snapshots import SnapshotKeeper
 from aurora_lab.region.state.retries import Retries
 from aurora_lab.runtime.base import ToolError
 from paper import PaperPlane, PaperRegion, paper_region
+from paper_databases import paper_databases
 from waiting import eventually
 
 REFUSED = "initdb failed: it may not be run"
@@ -24,7 +26,6 @@ REFUSED = "initdb failed: it may not be run"
 @pytest.fixture
 def region(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[PaperRegion]:
     """One that is soon out of patience."""
-    monkeypatch.setattr(steps, "PATIENCE_SECONDS", 0.5)
     monkeypatch.setattr(steps, "PATIENCE_SECONDS", 0.5)
     monkeypatch.setattr(steps, "PASSWORD_SECONDS", 5.0)
     monkeypatch.setattr(snapshot_keeper, "PATIENCE_SECONDS", 0.5)
@@ -192,3 +193,45 @@ def test_what_an_upgrade_has_prepared_is_not_made_again(tmp_path: Path) -> None:
     """The worker may have read its cluster before that was noted, and a second one would sweep the first away."""
     worker: Any = SimpleNamespace(current=lambda: {"_lab": {"upgrade": {"prepared": str(tmp_path)}}})
     steps._prepare(worker, "18.6")  # anything but a look at its cluster would fail
+
+
+class EndlessRestore:
+    """A restore that goes on until it is abandoned."""
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        self.begun, abandoned = threading.Event(), threading.Event()
+
+        def restore(*_asked: Any) -> None:
+            self.begun.set()
+            abandoned.wait()
+            raise ToolError("cp was killed")
+
+        monkeypatch.setattr(PaperPlane, "restore_volume", restore)
+        monkeypatch.setattr(PaperPlane, "abandon", lambda *_: abandoned.set())
+
+
+def test_a_cluster_is_deleted_without_waiting_for_its_restore(
+    region: PaperRegion, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    region.cluster("shop")
+    restore = EndlessRestore(monkeypatch)
+    source = {"SourceDBClusterIdentifier": "shop", "UseLatestRestorableTime": True}
+    region.rds("RestoreDBClusterToPointInTime", DBClusterIdentifier="again", **source)
+    eventually(restore.begun.is_set, "it is being restored")
+    delete(region, "again")
+    assert "could not" not in told(region, "again")
+
+
+def test_so_is_an_rds_instance(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with paper_databases(tmp_path) as region:
+        region.database("pg")
+        region.rds("CreateDBSnapshot", DBInstanceIdentifier="pg", DBSnapshotIdentifier="kept")
+        region.snapshot("kept")
+        restore = EndlessRestore(monkeypatch)
+        region.rds(
+            "RestoreDBInstanceFromDBSnapshot", DBInstanceIdentifier="again", DBSnapshotIdentifier="kept"
+        )
+        eventually(restore.begun.is_set, "it is being restored")
+        region.rds("DeleteDBInstance", DBInstanceIdentifier="again", SkipFinalSnapshot=True)
+        region.gone("again")
+        assert not [message for message in region.messages("again") if "could not" in message]

@@ -4,18 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
+from pathlib import Path
 from time import monotonic
 from typing import Any
 
 import pytest
 
 from aurora_lab.cluster.plane import Pulse
-from aurora_lab.region.clusters.worker import ClusterWorker
 from aurora_lab.region.workers import quiet
 from aurora_lab.region.workers import worker as workers
 from aurora_lab.region.workers.meters import Meters
 from aurora_lab.region.workers.quiet import Quiet
+from aurora_lab.region.workers.worker import Worker
 from paper import PaperPlane, PaperRegion
+from paper_databases import paper_databases
 from waiting import eventually
 
 HOUR = 3600.0
@@ -36,15 +38,15 @@ class Watched:
 
 @pytest.fixture
 def watched(region: PaperRegion, monkeypatch: pytest.MonkeyPatch) -> Watched:
-    found, rest = Watched(region), ClusterWorker._quiet_rest
+    found, rest = Watched(region), Worker._quiet_rest
 
-    def counted(worker: ClusterWorker, charge: Any) -> float:
+    def counted(worker: Worker[Any], charge: Any) -> float:
         seconds = rest(worker, charge)
         found.passes += 1
         found.rests += bool(seconds)
         return seconds
 
-    monkeypatch.setattr(ClusterWorker, "_quiet_rest", counted)
+    monkeypatch.setattr(Worker, "_quiet_rest", counted)
     monkeypatch.setattr(PaperPlane, "pulse", lambda _plane: STILL)
     monkeypatch.setattr(Meters, "due", lambda _meters: True)
     monkeypatch.setattr(Meters, "until_due", lambda _meters: HOUR)
@@ -76,6 +78,16 @@ def test_a_quiet_cluster_is_measured_when_somebody_comes(
         comes(watched.region)
         eventually(lambda: watched.passes > before, "it is measured")  # noqa: B023
         watched.region.rds("ModifyDBCluster", DBClusterIdentifier="shop", DeletionProtection=False)
+
+
+def test_an_rds_instance_is_left_alone_too(watched: Watched, tmp_path: Path) -> None:
+    (home := tmp_path / "rds").mkdir()
+    with paper_databases(home) as region:
+        region.database("pg", MultiAZ=True)
+        eventually(lambda: watched.rests, "it is quiet")
+        before = watched.passes
+        region.sleepers.ready("pg")
+        eventually(lambda: watched.passes > before, "it is measured")
 
 
 @pytest.mark.parametrize("shows", [{"connections": 1}, {"lag_ms": 5.0}], ids=["a client", "lag"])
