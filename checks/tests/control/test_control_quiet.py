@@ -84,6 +84,8 @@ def test_an_rds_instance_is_left_alone_too(watched: Watched, tmp_path: Path) -> 
     (home := tmp_path / "rds").mkdir()
     with paper_databases(home) as region:
         region.database("pg", MultiAZ=True)
+        (plane,) = region.planes.values()
+        plane.lag_ms = 0.0
         eventually(lambda: watched.rests, "it is quiet")
         before = watched.passes
         region.sleepers.ready("pg")
