@@ -221,10 +221,10 @@ class Router:
 
     async def _end(self) -> None:
         self._pause()
-        for listener in self._all():
+        self._addresses.follow({}, self._own_door())
+        for listener in self._listeners:
             listener.close()
         self._listeners.clear()
-        self._names.clear()
         tasks = list(self._opening)
         for task in tasks:
             task.cancel()

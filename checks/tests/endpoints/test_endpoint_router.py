@@ -269,6 +269,7 @@ def test_addresses_follow_from_names_and_end_with_them(lab: Routed, authority: A
     before = lab.router.addresses()
     with routed(authority, ()) as other:
         # Another lab on this machine, with the same names at the same port.
+        assert other.router.addresses()[EMPTY] == before[EMPTY], "at another port"
         other.router.close()
         other.router.start("127.0.0.2", lab.port)
         taken = other.router.addresses()[EMPTY]
