@@ -323,6 +323,8 @@ def run(command: Sequence[str], package: str, folder: Path) -> None:
             timeout=SECONDS,
             check=False,
             umask=0o022,
+            # `run` doesn't end a program if a signal comes while it is still starting it.
+            preexec_fn=owned.end_with_this_thread(),
         )
     except (OSError, subprocess.TimeoutExpired) as error:
         raise RuntimeUnavailableError(f"{package} could not be fetched: {error}") from error
