@@ -18,12 +18,12 @@ import threading
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from time import sleep
 
 from filelock import FileLock
 
 from aurora_lab.runtime import building, owned
 from aurora_lab.runtime.base import RuntimeUnavailableError
+from aurora_lab.runtime.bell import Bell
 
 VERSIONS = {17: "3.6.0", 18: "3.6.3"}
 """conda-forge's last PostGIS for each major version of PostgreSQL."""
@@ -35,7 +35,6 @@ WANTED = "pg_stat_tmp/postgis_wanted"
 WITHHELD = "AURORA_LAB_NO_POSTGIS"
 """Set for a region that runs other people's notebooks. PostGIS's scripts run as a superuser, on tables that the master
 user may own, and nobody has shown that this leads nowhere."""
-LOOK_SECONDS = 1.0
 _KEPT = (
     *("lib/lib*.so*", "lib/postgis*.so", "lib/address_standardizer*.so", "share/gdal/*", "share/proj/*"),
     *("share/extension/postgis*", "share/extension/address_standardizer*"),
@@ -179,18 +178,20 @@ class Requests:
         self._guard = threading.Lock()
         self._servers: dict[Path, Callable[[], bool]] = {}
         self._thread: threading.Thread | None = None
+        self._bell = Bell()
 
     def watch(self, data: Path, running: Callable[[], bool]) -> None:
         """Answer the server on a data directory for as long as it is `running`."""
         with self._guard:
             self._servers[data] = running
+            self._bell.listen_to((data / WANTED).parent)
             if self._thread is None or not self._thread.is_alive():
                 self._thread = threading.Thread(target=self._run, name="postgis", daemon=True)
                 self._thread.start()
 
     def _run(self) -> None:
         while True:
-            sleep(LOOK_SECONDS)
+            self._bell.wait()
             with self._guard:
                 servers = dict(self._servers)
                 if not servers:
