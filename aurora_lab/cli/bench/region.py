@@ -32,8 +32,8 @@ DEADLINE_SECONDS = 60.0
 ROUNDS = 3
 REST_SECONDS = 4.0
 """A pause before each new cluster, as learners have it: an idle region prepares for the next one."""
-QUIET_SECONDS = 45.0
-"""Until a new cluster is quiet: PostgreSQL writes some log of its own in its first half minute."""
+QUIET_SECONDS = 60.0
+"""Until a new cluster is quiet: PostgreSQL writes log of its own for some 40 s, and quiet begins 10 s after that."""
 IDLE_SECONDS = 30.0
 CHECKS = 15
 
