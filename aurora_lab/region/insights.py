@@ -127,8 +127,7 @@ def _id(text: str) -> str:
 # Samples the active sessions every second, on instances that have Performance Insights on.
 
 EVERY_SECONDS = 1.0
-LOOK_SECONDS = 5.0
-"""The time between two checks while no instance has Performance Insights on."""
+RETRY_SECONDS = 5.0
 ANSWER_SECONDS = 1.0
 KEPT = 7200
 """How many samples are kept of an instance: two hours of them."""
@@ -138,23 +137,28 @@ class Insights(WatchingPart):
     """`samples` are by the instance's resource id, and lost when the region's process ends."""
 
     def __init__(self, region: RegionState) -> None:
-        super().__init__(region, "performance insights", LOOK_SECONDS)
+        super().__init__(region, "performance insights", RETRY_SECONDS)
         self.samples: dict[str, deque[Sample]] = {}
+        self._rests = True
+
+    def documents_changed(self) -> None:
+        if self._rests:  # otherwise it would take a sample too many
+            self.wake()
 
     def look(self) -> float | None:
-        began = time.monotonic()
+        began, self._rests = time.monotonic(), True
         there = [
             item
             for item in self.region.store.view(INSTANCE).values()
             if item.get("PerformanceInsightsEnabled")
         ]
-        names = {item["DbiResourceId"] for item in there}
+        names, self._rests = {item["DbiResourceId"] for item in there}, not there
         for gone in self.samples.keys() - names:
             del self.samples[gone]
         for item in there:
             if item["DBInstanceStatus"] == "available" and pause_state(item) is None:
                 self._sample(item)
-        return max(0.1, EVERY_SECONDS - (time.monotonic() - began)) if there else LOOK_SECONDS
+        return max(0.1, EVERY_SECONDS - (time.monotonic() - began)) if there else None
 
     def _sample(self, instance: Instance) -> None:
         plane = worker_of_instance(self.region, instance).plane

@@ -355,6 +355,8 @@ class Region(OneOfSeveral):
         for resource in {owner for change in changes for owner in owners(self.store, change)}:
             if (worker := self.workers.find(resource)) is not None:
                 worker.wake_if_resting()
+        for part in self.parts:
+            part.documents_changed()
 
     def _backends(self) -> list[tuple[str, int]]:
         servers = [("127.0.0.1", item["_lab"]["port"]) for item in self.store.view(INSTANCE).values()]

@@ -432,7 +432,7 @@ class Worker(threading.Thread, ABC, Generic[Charge]):
 
         def until_it_ends() -> None:
             try:
-                while not self._finishing and not server.wait(5.0):
+                while not self._finishing and not server.wait(LONGEST_SECONDS):
                     pass
             except Exception:
                 log.exception("watching %s failed", resource_id)
