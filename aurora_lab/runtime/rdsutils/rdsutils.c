@@ -109,12 +109,29 @@ has_volume(void)
 #define WAIT_MILLISECONDS 5000
 #define LOCKED_WAIT_MILLISECONDS 100
 
+static int	write_quorum = 0;
+
+/*
+ * Log that has been sent counts: a node reports nothing for 10 s if what it has ends with a segment, as in a bulk load
+ * it mostly does. No lock may be taken here, and a wrong look only makes one nap more or less.
+ */
 static bool
 is_too_far_ahead(void)
 {
-	XLogRecPtr	quorum = *(volatile XLogRecPtr *) &WalSndCtl->lsn[SYNC_REP_WAIT_FLUSH];
+	volatile WalSndCtlData *senders = WalSndCtl;
+	XLogRecPtr	flushed = senders->lsn[SYNC_REP_WAIT_FLUSH];
+	int			near = 0;
 
-	return quorum != InvalidXLogRecPtr && XactLastRecEnd > quorum + LSN_ALLOCATION_LIMIT;
+	if (flushed == InvalidXLogRecPtr || XactLastRecEnd <= flushed + LSN_ALLOCATION_LIMIT)
+		return false;
+	for (int i = 0; i < max_wal_senders; i++)
+	{
+		volatile WalSnd *sender = &senders->walsnds[i];
+
+		near += sender->pid != 0 && sender->sync_standby_priority > 0 &&
+			XactLastRecEnd <= sender->sentPtr + LSN_ALLOCATION_LIMIT;
+	}
+	return near < write_quorum;
 }
 
 static void
@@ -137,13 +154,12 @@ on_tick(int signal)
 static void
 start_ticks(void)
 {
-	static bool ticking = false;
 	const struct sigaction action = {.sa_handler = on_tick, .sa_flags = SA_RESTART};
 	const struct itimerval timer = {{0, TICK_MICROSECONDS}, {0, TICK_MICROSECONDS}};
 
-	if (ticking || !has_volume())
+	if (write_quorum > 0 || !has_volume())
 		return;
-	ticking = true;
+	write_quorum = SyncRepConfig->num_sync;
 	sigaction(SIGPROF, &action, NULL);
 	setitimer(ITIMER_PROF, &timer, NULL);
 }
