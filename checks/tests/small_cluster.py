@@ -12,7 +12,7 @@ from typing import Any
 import psycopg
 import pytest
 
-from aurora_lab.cluster import promotion
+from aurora_lab.cluster import log_copies, promotion
 from aurora_lab.cluster.cluster_servers import Notes
 from aurora_lab.cluster.plane import ClusterPlane
 from aurora_lab.cluster.postgresql_plane import PostgreSqlPlane
@@ -154,6 +154,11 @@ def wait_until_all_have(cluster: SmallCluster, writer: InstanceSpec, nodes: Sequ
         ).fetchall()
 
     def have() -> bool:
+        if written % log_copies.SEGMENT_BYTES == 0:  # a node reports the end of a segment only after 10 s
+            ends = (log_copies.last(cluster.plane.nodes.copy(node)) for node in nodes)
+            last = written - log_copies.SEGMENT_BYTES
+            if all(end and end.complete and log_copies.start_of(end.name, 1 << 20) >= last for end in ends):
+                return True
         attached = cluster.plane.nodes.attached(writer.name)
         return all(attached.get(node, (False, 0))[1] >= written for node in nodes)
 
