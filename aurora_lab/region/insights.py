@@ -141,7 +141,8 @@ class Insights(WatchingPart):
         self.samples: dict[str, deque[Sample]] = {}
         self._rests = True
 
-    def documents_changed(self) -> None:
+    def wake_if_resting(self) -> None:
+        """An instance has Performance Insights on."""
         if self._rests:  # otherwise it would take a sample too many
             self.wake()
 

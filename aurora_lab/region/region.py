@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import threading
 from abc import abstractmethod
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -26,6 +26,7 @@ from aurora_lab.region.databases.worker import DatabaseWorker
 from aurora_lab.region.engines.versions import Engines
 from aurora_lab.region.global_databases.steps import next_step
 from aurora_lab.region.home import DEFAULT_REGION, Home
+from aurora_lab.region.insights import Insights
 from aurora_lab.region.outside.servers import end_mysql_servers
 from aurora_lab.region.parts import PARTS
 from aurora_lab.region.resources.documents import CLUSTER, INSTANCE, REGION, Cluster, is_database, servers_of
@@ -350,13 +351,13 @@ class Region(OneOfSeveral):
         if worker is not None:
             worker.wake()
 
-    def _heard(self, changes: Iterable[Change]) -> None:
+    def _heard(self, changes: Sequence[Change]) -> None:
         """Called when documents have changed: their workers must not rest."""
         for resource in {owner for change in changes for owner in owners(self.store, change)}:
             if (worker := self.workers.find(resource)) is not None:
                 worker.wake_if_resting()
-        for part in self.parts:
-            part.documents_changed()
+        if any(after and after.get("PerformanceInsightsEnabled") for _, _, after in changes):
+            self.part(Insights).wake_if_resting()
 
     def _backends(self) -> list[tuple[str, int]]:
         servers = [("127.0.0.1", item["_lab"]["port"]) for item in self.store.view(INSTANCE).values()]

@@ -14,7 +14,7 @@ from __future__ import annotations
 import json
 import sqlite3
 import threading
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Generic, NoReturn, TypeVar
@@ -40,7 +40,7 @@ View = Mapping[str, Any]
 """The documents of a kind by id, in the order of their ids."""
 Change = tuple[str, Any, Any]
 """A document's kind, and its content before and after the change; None if there was or is no document."""
-Listener = Callable[[Iterable[Change]], None]
+Listener = Callable[[Sequence[Change]], None]
 SCHEMA_VERSION = 1
 """The format of a region's state: 1 in every release so far, 0f9fba8 among them.
 

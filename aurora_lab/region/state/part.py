@@ -90,9 +90,6 @@ class Part:
     def close(self, stop_servers: bool) -> None:
         """Release everything and, with `stop_servers`, stop the part's servers."""
 
-    def documents_changed(self) -> None:
-        """Called after each transaction that has changed a document, so it must not wait."""
-
     def servers(self) -> Mapping[str, int]:
         """The servers that are no DB instance's, port by resource id, so that they count as known."""
         return {}
