@@ -29,6 +29,7 @@ from aurora_lab.course.night.duty import Planned, plan
 from aurora_lab.course.night.notebook import hand_in, login_of, named
 from aurora_lab.course.night.record import NUMBER
 from aurora_lab.course.night.shop import DATABASE, LATELY_SECONDS, Shop, new_cluster
+from aurora_lab.region.outside.client import RegionError
 from aurora_lab.runtime.patience import Patience
 
 FELT_SECONDS = 20.0
@@ -127,6 +128,8 @@ class GradedNight(GradedNotebook):
         """Begin with a shop in which all is well. Raises TimeoutError, RegionError, and botocore's errors."""
         if not self._is_open:
             self._open_shop()
+        if closed := self.shop.closed():
+            raise RegionError(closed)
         self.shop.settle()
         if not self._wait(sells=True, seconds=MEND_SECONDS):
             raise TimeoutError("not everybody sells")
