@@ -37,13 +37,13 @@ def measure(bench: Bench) -> list[Row]:
     """Measure them one after the other, on a cluster of one instance."""
     with bench.for_now(1) as cluster:
         _load(cluster, ROWS)
-        rows = _copies(bench, cluster, ROUNDS)
+        rows = _copies(bench, cluster)
     if bench.large:
         with bench.for_now(1) as cluster:
             most, size = _load(cluster, LARGE_ROWS) / MEBIBYTE, _size(cluster) / MEBIBYTE
             what = "disk at the worst moment of a load and its VACUUM"
             rows.append(Row(what, most, "MiB", size, "the volume", "at most 3 x", most <= 3 * size))
-            rows += _copies(bench, cluster, 1)
+            rows += _copies(bench, cluster)
     return rows
 
 
@@ -72,7 +72,7 @@ def _load(cluster: ProgramCluster, rows: int) -> int:
         return most.result()
 
 
-def _copies(bench: Bench, cluster: ProgramCluster, rounds: int) -> list[Row]:
+def _copies(bench: Bench, cluster: ProgramCluster) -> list[Row]:
     """A snapshot of a cluster, and the medians of its restores and clones, each in turn with the floor."""
     rds, data, size = bench.rds, bench.home.data, _size(cluster) / MEBIBYTE
 
@@ -104,7 +104,7 @@ def _copies(bench: Bench, cluster: ProgramCluster, rounds: int) -> list[Row]:
     snapshot = seconds_of(take_snapshot)
     snapshot_disk = _own_files(bench.home.bucket / "snapshots") / MEBIBYTE
     shares, figures = shares_blocks(data), []
-    for _ in range(rounds):
+    for _ in range(ROUNDS):
         copy = _plain_copy(cluster)
         restored, restoring = made_by(restore)
         deleting = seconds_of(restored.delete)
