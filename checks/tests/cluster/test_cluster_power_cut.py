@@ -198,13 +198,14 @@ def test_a_base_has_nothing_that_the_next_writer_does_not_know(
     for node in behind:
         plane.nodes.fault(node, "pause")
     plane.freeze(cluster.two.resource_id)
-    with closing(cluster.connect(cluster.one, autocommit=False)) as connection:
-        connection.execute("CREATE TABLE junk AS SELECT repeat('x', 500) FROM generate_series(1, 40000)")
-        wait_until_all_have(cluster, cluster.one, ahead)
-        plane.backup.take(cluster.one.name)
-        plane.backup.make_base()
-        made = archive.contents().bases[-1]
-        plane.kill(cluster.one.resource_id)
+    for _ in range(28):  # in sessions that each write too little to be held back
+        with closing(cluster.connect(cluster.one, autocommit=False)) as connection:
+            connection.execute("CREATE TABLE junk AS SELECT repeat('x', 500) FROM generate_series(1, 1400)")
+    wait_until_all_have(cluster, cluster.one, ahead)
+    plane.backup.take(cluster.one.name)
+    plane.backup.make_base()
+    made = archive.contents().bases[-1]
+    plane.kill(cluster.one.resource_id)
     for node in ahead:
         plane.nodes.fault(node, "destroy")
     for node in behind:
