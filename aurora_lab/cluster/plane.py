@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 from abc import ABC, abstractmethod
 from collections import deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -246,8 +246,9 @@ class ClusterPlane(ABC):
         """The instance that has been promoted, but is not the writer yet: no other may be promoted until it is."""
         return None
 
-    def announce(self, writer: InstanceSpec, followers: Sequence[InstanceSpec]) -> None:  # noqa: B027
-        """Tell running readers of their new writer, if that can be done without waiting. `follow` does the rest."""
+    def announce(self, writer: InstanceSpec, followers: Sequence[InstanceSpec]) -> Collection[str]:  # noqa: ARG002
+        """Lead running readers to their new writer, all at once. Returns who follows; `follow` is for the rest."""
+        return ()
 
     def follow(self, reader: InstanceSpec, writer: InstanceSpec) -> Notes:
         """Point a reader at the new writer; returns when it streams. It is only restarted if it can't follow.

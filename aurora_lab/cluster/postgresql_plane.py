@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import math
 from collections import deque
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict
 from pathlib import Path
@@ -156,11 +156,9 @@ class PostgreSqlPlane(ClusterPlane):
     def _promote(self, target: InstanceSpec, old: str | None, *, planned: bool, afresh: bool) -> None:
         promotion.promote(self.servers, self.nodes, self.backup, target, old, planned=planned, afresh=afresh)
 
-    def announce(self, writer: InstanceSpec, followers: Sequence[InstanceSpec]) -> None:
+    def announce(self, writer: InstanceSpec, followers: Sequence[InstanceSpec]) -> Collection[str]:
         with self._lock.shared():
-            for reader in followers:
-                with suppress(ClusterError):  # `follow` meets the same error, and deals with it.
-                    readers.point(self.servers, reader.name, writer.name)
+            return readers.lead_over(self.servers, [reader.name for reader in followers], writer.name)
 
     def promoted(self) -> str | None:
         successor = self.layout.writership().successor

@@ -19,13 +19,19 @@ from aurora_lab.cluster.servers import Servers
 from aurora_lab.cluster.template import control_value
 from aurora_lab.cluster.types import ClusterError, InstanceSpec, NotReachableError, NotTheWriterError
 from aurora_lab.runtime.base import ServerStartError, ToolError
-from aurora_lab.runtime.patience import POLL_SECONDS, Patience
+from aurora_lab.runtime.patience import POLL_SECONDS, Patience, wait_until
 from aurora_lab.runtime.ports import is_free
 
 log = logging.getLogger(__name__)
 
 STREAM_SECONDS = 8.0
 """How long a reader may do nothing before it streams; it takes some 20 ms. After that it is made again."""
+TOGETHER_SECONDS = 0.5
+"""How long after the last reader that has found a new writer the others are looked after one by one."""
+_HAVE_REPLAYED = """
+    SELECT application_name FROM pg_stat_replication
+    WHERE usename = 'rdsrepladmin' AND state = 'streaming' AND replay_lsn >= %s::pg_lsn
+"""
 _IS_SENT_TO = (
     "SELECT pid FROM pg_stat_replication WHERE application_name = %s AND state IN ('catchup', 'streaming')"
 )
@@ -117,6 +123,35 @@ def point(servers: Servers, name: str, writer: str) -> bool:
     if changed or not servers.sessions.rows(name, _IS_TOLD, primary):
         servers.need(name).reload()
     return True
+
+
+def lead_over(servers: Servers, names: Collection[str], writer: str) -> set[str]:
+    """Point running readers at a new writer, and wait for all together. Returns those that stream from it.
+
+    Only the writer is asked, and for one position: log that is written for each reader goes to all the others, too.
+    No error is raised, because `start_reader` meets the same one, and deals with it.
+    """
+    told: set[str] = set()
+    streaming: set[str] = set()
+    for name in names:
+        with suppress(ClusterError):
+            if point(servers, name, writer):
+                told.add(name)
+    if not told:
+        return set()
+    try:
+        ((reached,),) = servers.sessions.rows(writer, servers.end_of_log())
+
+        def all_stream() -> bool:
+            streaming.update(name for (name,) in servers.sessions.rows(writer, _HAVE_REPLAYED, reached))
+            return told <= streaming
+
+        wait_until(all_stream, TOGETHER_SECONDS, 4 * POLL_SECONDS, lambda: len(streaming))
+        for name in told & streaming:
+            _let_lag(servers, name, servers.primary_conninfo(name, writer))
+    except ClusterError:
+        return set()
+    return told & streaming
 
 
 def let_go(servers: Servers, but: Collection[str]) -> None:

@@ -150,8 +150,9 @@ class PaperPlane:
 
     follow = start_reader
 
-    def announce(self, _writer: InstanceSpec, _followers: Sequence[InstanceSpec]) -> None:
+    def announce(self, _writer: InstanceSpec, _followers: Sequence[InstanceSpec]) -> Sequence[str]:
         """Readers here ask nobody."""
+        return ()
 
     def promote(
         self, target: InstanceSpec, old: InstanceSpec | None, planned: bool = False, afresh: bool = False

@@ -181,8 +181,8 @@ def _let_readers_follow(worker: ClusterWorker, cluster: Cluster, writer: Instanc
         for item in worker.readers(cluster)
         if item["DBInstanceStatus"] == "available" and worker.plane.running(item["DbiResourceId"])
     ]
-    worker.plane.announce(writer_spec, readers)
-    for reader in readers:
+    following = worker.plane.announce(writer_spec, readers)
+    for reader in (each for each in readers if each.name not in following):
         try:
             worker.plane.follow(reader, writer_spec)
         except (ClusterError, ServerStartError, ToolError):

@@ -96,12 +96,16 @@ def test_readers_ask_for_no_writer_until_they_are_told_of_the_next(
         interrupted_after(cluster, monkeypatch, "_fence")
         until(lambda: reader.execute("SHOW primary_conninfo").fetchone() == ("",), "it has let go")
         cluster.plane.promote(cluster.two, cluster.one)
-        cluster.plane.announce(cluster.two, [cluster.one, cluster.three])  # the first one is dead
+        following = cluster.plane.announce(cluster.two, [cluster.one, cluster.three])
+        assert cluster.one.name not in following, "it is dead"
         sender, port = (
             "SELECT sender_port FROM pg_stat_wal_receiver",
             cluster.plane.servers.need(cluster.two.name).peer_address[1],
         )
-        until(lambda: reader.execute(sender).fetchone() == (port,), "it streams, though nobody waits for it")
+        until(lambda: reader.execute(sender).fetchone() == (port,), "it streams")
+        until(
+            lambda: cluster.plane.announce(cluster.two, [cluster.three]) == {cluster.three.name}, "it follows"
+        )
 
 
 def test_readers_return_to_their_writer_if_nobody_could_be_promoted(

@@ -130,13 +130,16 @@ def test_all_readers_are_told_of_the_new_writer_before_any_is_waited_for(
 ) -> None:
     region.cluster("shop", instances=4)
     plane, calls = region.plane_of_cluster("shop"), list[str]()
-    monkeypatch.setattr(
-        plane, "announce", lambda _, all_: calls.extend(f"tell {one.identifier}" for one in all_)
-    )
+
+    def announce(_writer: object, readers: list[InstanceSpec]) -> set[str]:
+        calls.extend(f"tell {one.identifier}" for one in readers)
+        return {readers[0].name}
+
+    monkeypatch.setattr(plane, "announce", announce)
     monkeypatch.setattr(plane, "follow", lambda reader, _: calls.append(f"wait for {reader.identifier}"))
     region.rds("FailoverDBCluster", DBClusterIdentifier="shop", TargetDBInstanceIdentifier="shop-3")
     region.settled("shop")
-    assert calls == ["tell shop-2", "tell shop-4", "wait for shop-2", "wait for shop-4"]
+    assert calls == ["tell shop-2", "tell shop-4", "wait for shop-4"], "shop-2 follows already"
 
 
 def test_stopped_and_started_it_is_as_it_was(region: PaperRegion) -> None:
