@@ -367,11 +367,16 @@ class Worker(threading.Thread, ABC, Generic[Charge]):
         charge = self.current()
         # A full pass follows if documents have changed: there may be something to measure, or to back up.
         documents = self.documents(charge) if charge is not None else []
-        if self._measured == documents and not self.troubles and not self.background.any():
+        if self._measured == documents and not self.troubles:
+            busy = self.background.any()
             rest = seconds_of_rest(self.region, documents, self.until_prune)
+            if rest and busy:
+                # A pass without a measurement, because that would start the steps beside this one again.
+                self._next_measurement = monotonic() + MEASURE_SECONDS
+                return MEASURE_SECONDS / 2
             if rest:
                 return None if rest == math.inf else rest
-            if charge is not None and (rest := self._quiet_rest(charge)):
+            if charge is not None and not busy and (rest := self._quiet_rest(charge)):
                 self.plane.close()
                 self._rested = True
                 return rest

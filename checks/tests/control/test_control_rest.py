@@ -14,7 +14,8 @@ from aurora_lab.region.clusters import steps, worker
 from aurora_lab.region.clusters.maintenance import is_open
 from aurora_lab.region.clusters.worker import ClusterWorker
 from aurora_lab.region.workers import worker as workers
-from aurora_lab.region.workers.worker import until_open
+from aurora_lab.region.workers.worker import Background, until_open
+from aurora_lab.runtime.patience import wait_until
 from paper import PaperPlane, PaperRegion
 from waiting import eventually
 
@@ -73,6 +74,27 @@ def test_nobody_looks_at_clusters_without_a_running_server(
 ) -> None:
     for each in range(number):
         make(region, f"idle-{each}")
+    looks.end()
+    assert looks.besides() == {}
+
+
+def test_a_step_that_outlasts_its_look_does_not_bring_the_next(
+    region: PaperRegion, looks: Looks, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    pauses, pause, start = Counter[Background](), ClusterWorker._pause, Background.start
+
+    def counted(each: ClusterWorker) -> float | None:
+        seconds = pause(each)
+        pauses[each.background] += 1
+        return seconds
+
+    def outlasting(steps: Background, key: str, _step: object) -> bool:
+        before = pauses[steps]
+        return start(steps, key, lambda: wait_until(lambda: pauses[steps] > before, 1.0, 0.001))
+
+    monkeypatch.setattr(ClusterWorker, "_pause", counted)
+    monkeypatch.setattr(Background, "start", outlasting)
+    empty(region, "idle")
     looks.end()
     assert looks.besides() == {}
 
