@@ -356,7 +356,8 @@ class Region(OneOfSeveral):
         for resource in {owner for change in changes for owner in owners(self.store, change)}:
             if (worker := self.workers.find(resource)) is not None:
                 worker.wake_if_resting()
-        if any(after and after.get("PerformanceInsightsEnabled") for _, _, after in changes):
+        instances = (after for kind, _, after in changes if kind == INSTANCE and after)
+        if any(item.get("PerformanceInsightsEnabled") for item in instances):
             self.part(Insights).wake_if_resting()
 
     def _backends(self) -> list[tuple[str, int]]:
