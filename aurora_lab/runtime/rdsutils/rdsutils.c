@@ -6,6 +6,7 @@
  *                synchronous_commit says. Nobody can cancel the wait: the transaction is written, and an answer
  *                would say that it is safe. Who will not wait can end the connection, and is told nothing.
  * back-pressure  A statement waits when its log is too far ahead of the write quorum (FACTS 2.10).
+ * memory         Not Amazon's: shared memory that holds only zeros at the start takes no room until it is used.
  * neighbours     Other users of the machine get no session: a master password may stand in a lesson.
  * passwords      Only the administrator reads their hashes; pg_read_all_data would let everybody who has it. With
  *                rds.restrict_password_commands only members of rds_password change them.
@@ -30,6 +31,7 @@
 #include <linux/sock_diag.h>
 #include <netinet/in.h>
 #include <signal.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 #include <unistd.h>
@@ -60,7 +62,10 @@
 #include "replication/syncrep.h"
 #include "replication/walsender.h"
 #include "replication/walsender_private.h"
+#include "storage/ipc.h"
 #include "storage/latch.h"
+#include "storage/lwlock.h"
+#include "storage/shmem.h"
 #include "tcop/utility.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
@@ -86,6 +91,7 @@ static ExecutorCheckPerms_hook_type next_permissions;
 static ClientAuthentication_hook_type next_login;
 static object_access_hook_type next_access;
 static needs_fmgr_hook_type next_function;
+static shmem_startup_hook_type next_memory;
 
 /* A standby by name, as an RDS DB instance has, is no volume ("ANY 4 (...)"). */
 static bool
@@ -220,6 +226,38 @@ on_transaction(XactEvent event, void *arg)
 		promise();
 	else if (event == XACT_EVENT_COMMIT || event == XACT_EVENT_PREPARE || event == XACT_EVENT_ABORT)
 		release();
+}
+
+/*
+ * Memory. PostgreSQL fills its tables for all connections that there might be with zeros, and so each page of them
+ * takes room. One that is given back reads as zeros again. No other process has the memory yet.
+ */
+
+#define PAGES_AT_ONCE 1024
+
+static void
+on_shared_memory(void)
+{
+	size_t		size = getpagesize();
+	char	   *page = (char *) TYPEALIGN(size, MainLWLockArray);	/* nearly the first thing in it */
+	char	   *end = (char *) TYPEALIGN_DOWN(size, ShmemAlloc(0));
+	unsigned char there[PAGES_AT_ONCE];
+
+	while (!IsUnderPostmaster && page < end)
+	{
+		size_t		count = Min(PAGES_AT_ONCE, (end - page) / size);
+
+		/* Reading a page that isn't there would make it. */
+		if (mincore(page, count * size, there) != 0)
+			break;
+		for (size_t i = 0; i < count; i++, page += size)
+		{
+			if ((there[i] & 1) && page[0] == 0 && memcmp(page, page + 1, size - 1) == 0)
+				(void) madvise(page, size, MADV_REMOVE);
+		}
+	}
+	if (next_memory)
+		next_memory();
 }
 
 /* Passwords. */
@@ -813,4 +851,6 @@ _PG_init(void)
 	object_access_hook = on_access;
 	next_function = needs_fmgr_hook;
 	needs_fmgr_hook = on_function;
+	next_memory = shmem_startup_hook;
+	shmem_startup_hook = on_shared_memory;
 }
