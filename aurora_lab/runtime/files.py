@@ -10,6 +10,8 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import threading
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from functools import cache
@@ -24,6 +26,8 @@ NOBODY = 65534
 ONE_BUFFER = {"MALLOC_MMAP_MAX_": "0", "MALLOC_TRIM_THRESHOLD_": str(8 << 20)}
 """Makes glibc reuse the memory into which cp reads a file. A data directory has a thousand small files: with
 new memory for each, cp takes a third longer."""
+LARGE_FILE_BYTES = 256 << 20
+_MOST_OPEN = 64
 _FICLONE = 0x40049409
 """Linux's request for a reflink; Python names it from 3.12 on."""
 
@@ -146,15 +150,16 @@ class ServerFiles:
             raise ToolError(f"could not copy {source} to {target}: {plain(str(error))}") from error
 
     def remove_tree(self, folder: Path) -> None:
-        for last in (False, False, True):
-            try:
-                shutil.rmtree(folder)
-                return
-            except OSError:  # an ending process has added or removed a file
-                if not folder.exists():
+        with _freed_later(folder):
+            for last in (False, False, True):
+                try:
+                    shutil.rmtree(folder)
                     return
-                if last:
-                    raise
+                except OSError:  # an ending process has added or removed a file
+                    if not folder.exists():
+                        return
+                    if last:
+                        raise
 
     def _copy_by_tool(self, source: Path, target: Path) -> bool:
         """Copy with GNU cp, which is faster than Python and supports reflinks; False for another cp."""
@@ -173,6 +178,28 @@ class ServerFiles:
         if "unrecognized option" in done.stderr or "invalid option" in done.stderr:
             return False
         raise OSError(done.stderr.strip().splitlines()[-1] if done.stderr.strip() else "cp failed")
+
+
+@contextlib.contextmanager
+def _freed_later(folder: Path) -> Iterator[None]:
+    """Keep the large files below a folder open, and close them on another thread afterwards.
+
+    Removing a name is quick. Whoever is the last to let go of a file waits for its blocks, half a second for 1 GB.
+    """
+    opened = contextlib.ExitStack()
+    count = 0
+    with contextlib.suppress(OSError):  # somebody else removes them, too
+        for _, _, names, parent in os.fwalk(folder):
+            for name in names:
+                if count < _MOST_OPEN and os.lstat(name, dir_fd=parent).st_size >= LARGE_FILE_BYTES:
+                    flags = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK
+                    opened.callback(os.close, os.open(name, flags, dir_fd=parent))
+                    count += 1
+    try:
+        yield
+    finally:
+        if count:
+            threading.Thread(target=opened.close, name="freeing files", daemon=True).start()
 
 
 def shares_blocks(folder: Path) -> bool:
