@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from functools import cache
+from itertools import islice
 from pathlib import Path
 from typing import TypedDict
 
@@ -27,6 +28,9 @@ ONE_BUFFER = {"MALLOC_MMAP_MAX_": "0", "MALLOC_TRIM_THRESHOLD_": str(8 << 20)}
 """Makes glibc reuse the memory into which cp reads a file. A data directory has a thousand small files: with
 new memory for each, cp takes a third longer."""
 LARGE_FILE_BYTES = 256 << 20
+PIECE_BYTES = 64 << 20
+"""How much of a large file goes to the disk at once. Each commit of every cluster, and each request that changes
+something, waits for all that is in the disk's queue: a second for 1 GB."""
 _MOST_OPEN = 64
 _FICLONE = 0x40049409
 """Linux's request for a reflink; Python names it from 3.12 on."""
@@ -141,11 +145,11 @@ class ServerFiles:
         if target.exists():
             raise ToolError(f"{target} exists already; remove it before copying to it")
         try:
-            if not self._copy_by_tool(source, target):
+            if _goes_in_pieces(source, target) or not self._copy_by_tool(source, target):
                 shutil.copytree(source, target, symlinks=True, copy_function=_copy_with_owner)
                 for folder, _, _ in os.walk(source):
                     _copy_owner(Path(folder), target / Path(folder).relative_to(source))
-        except (OSError, shutil.Error) as error:
+        except (OSError, ToolError) as error:
             self.remove_tree(target)
             raise ToolError(f"could not copy {source} to {target}: {plain(str(error))}") from error
 
@@ -182,24 +186,42 @@ class ServerFiles:
 
 @contextlib.contextmanager
 def _freed_later(folder: Path) -> Iterator[None]:
-    """Keep the large files below a folder open, and close them on another thread afterwards.
+    """Keep the large files below a folder open while their names are removed."""
+    with contextlib.ExitStack() as held:
+        with contextlib.suppress(OSError):  # somebody else removes them, too
+            for name, parent in islice(_large_files(folder), _MOST_OPEN):
+                held.enter_context(_opened(name, os.O_RDONLY | os.O_NONBLOCK, parent))
+        yield
+
+
+@contextlib.contextmanager
+def _opened(path: Path | str, flags: int, parent: int | None = None) -> Iterator[int]:
+    """A descriptor, which another thread closes if the file has been removed meanwhile.
 
     Removing a name is quick. Whoever is the last to let go of a file waits for its blocks, half a second for 1 GB.
     """
-    opened = contextlib.ExitStack()
-    count = 0
-    with contextlib.suppress(OSError):  # somebody else removes them, too
-        for _, _, names, parent in os.fwalk(folder):
-            for name in names:
-                if count < _MOST_OPEN and os.lstat(name, dir_fd=parent).st_size >= LARGE_FILE_BYTES:
-                    flags = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK
-                    opened.callback(os.close, os.open(name, flags, dir_fd=parent))
-                    count += 1
+    opened = os.open(path, flags | os.O_NOFOLLOW, 0o600, dir_fd=parent)
     try:
-        yield
+        yield opened
     finally:
-        if count:
-            threading.Thread(target=opened.close, name="freeing files", daemon=True).start()
+        if os.fstat(opened).st_nlink:
+            os.close(opened)
+        else:
+            threading.Thread(target=os.close, args=(opened,), name="freeing files", daemon=True).start()
+
+
+def _large_files(folder: Path) -> Iterator[tuple[str, int]]:
+    """The name of each, and a descriptor of its folder."""
+    for _, _, names, parent in os.fwalk(folder):
+        for name in names:
+            with contextlib.suppress(FileNotFoundError):
+                if os.lstat(name, dir_fd=parent).st_size >= LARGE_FILE_BYTES:
+                    yield name, parent
+
+
+def _goes_in_pieces(source: Path, target: Path) -> bool:
+    """Whether cp would leave so much to be written that the disk's queue fills up."""
+    return source.is_dir() and any(_large_files(source)) and not shares_blocks(target.parent)
 
 
 def shares_blocks(folder: Path) -> bool:
@@ -218,11 +240,8 @@ def _flush(path: Path) -> None:
     """Flush a file, or the names in a folder."""
     if path.is_symlink():
         return
-    opened = os.open(path, os.O_RDONLY)
-    try:
+    with _opened(path, os.O_RDONLY) as opened:
         os.fsync(opened)
-    finally:
-        os.close(opened)
 
 
 def plain(message: str) -> str:
@@ -233,8 +252,29 @@ def plain(message: str) -> str:
 
 
 def _copy_with_owner(source: str, target: str) -> None:
-    shutil.copy2(source, target, follow_symlinks=False)
+    if sys.platform == "linux" and os.lstat(source).st_size > PIECE_BYTES:
+        _copy_in_pieces(source, target)
+        shutil.copystat(source, target)
+    else:
+        shutil.copy2(source, target, follow_symlinks=False)
     _copy_owner(Path(source), Path(target))
+
+
+def _copy_in_pieces(source: str, target: str) -> None:
+    """Flush each piece while the next one is copied. Raises ToolError as soon as the target has been removed."""
+    with (
+        _opened(source, os.O_RDONLY) as whole,
+        _opened(target, os.O_WRONLY | os.O_CREAT | os.O_EXCL) as copy,
+        ThreadPoolExecutor(1) as disk,
+    ):
+        more = os.sendfile(copy, whole, None, PIECE_BYTES)
+        while more:
+            flushed = disk.submit(os.fdatasync, copy)
+            more = os.sendfile(copy, whole, None, PIECE_BYTES)
+            flushed.result()
+            if not os.fstat(copy).st_nlink:
+                # After an OSError, copytree would go on with the next file.
+                raise ToolError("the copy was removed before it was finished")
 
 
 def _copy_owner(source: Path, target: Path) -> None:
