@@ -41,11 +41,14 @@
 #include "access/table.h"
 #include "access/xact.h"
 #include "access/xlog.h"
+#include "access/xlog_internal.h"
+#include "access/xloginsert.h"
 #include "catalog/dependency.h"
 #include "catalog/indexing.h"
 #include "catalog/namespace.h"
 #include "catalog/objectaccess.h"
 #include "catalog/pg_authid.h"
+#include "catalog/pg_control.h"
 #include "catalog/pg_event_trigger.h"
 #include "catalog/pg_extension.h"
 #include "catalog/pg_namespace.h"
@@ -218,12 +221,34 @@ release(void)
 	mask_cancel(SIG_UNBLOCK);
 }
 
+#define COMMIT_BYTES 1024			/* more than the record of nearly every commit */
+
+/*
+ * A node reports nothing for 10 s if its log ends exactly with a segment. One session's small commits would meet that
+ * in about every fiftieth segment, so the last bytes of each are filled with a record that does nothing.
+ */
+static void
+pass_segment_end(void)
+{
+	static char nothing[COMMIT_BYTES];
+
+	if (!promised || XactLastRecEnd == InvalidXLogRecPtr || RecoveryInProgress() ||
+		wal_segment_size - XLogSegmentOffset(GetXLogInsertRecPtr(), wal_segment_size) > COMMIT_BYTES)
+		return;
+	XLogBeginInsert();
+	XLogRegisterData(nothing, COMMIT_BYTES);
+	XLogInsert(RM_XLOG_ID, XLOG_NOOP);
+}
+
 static void
 on_transaction(XactEvent event, void *arg)
 {
 	start_ticks();				/* every process that has a database begins with a transaction */
 	if (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE)
+	{
 		promise();
+		pass_segment_end();
+	}
 	else if (event == XACT_EVENT_COMMIT || event == XACT_EVENT_PREPARE || event == XACT_EVENT_ABORT)
 		release();
 }

@@ -11,6 +11,7 @@ from typing import Any
 import psycopg
 import pytest
 
+from aurora_lab.cluster.log_copies import SEGMENT_BYTES
 from aurora_lab.runtime import rdsutils
 from aurora_lab.runtime.rdsutils import build
 from small_cluster import COUNT, DATABASE, INSERT, MASTER, SmallCluster, fault, made, undo, until
@@ -199,6 +200,29 @@ def test_a_statement_does_not_outrun_the_storage_nodes(cluster: SmallCluster) ->
     cluster.ask(cluster.one, INSERT)
     cluster.plane.watch.tend(60.0)
     assert not cluster.plane.backup.archive.gap()
+
+
+@pytest.mark.parametrize("room", range(32, 65, 8))
+def test_no_commit_ends_exactly_with_a_segment(shared: SmallCluster, room: int) -> None:
+    """The storage nodes would take ten seconds to say that they have it. A small commit's record takes 40 bytes."""
+    left = f"SELECT ({SEGMENT_BYTES} - (pg_current_wal_{{}}_lsn() - '0/0') % {SEGMENT_BYTES})::int"
+    message, header = "SELECT pg_logical_emit_message(true, '', repeat('x', %s))", 54
+    with shared.connect(shared.one) as connection:
+        with connection.transaction():
+            while gap := (connection.execute(left.format("insert")).fetchall()[0][0] - room) % SEGMENT_BYTES:
+                connection.execute(message, (gap // 2 if gap > 2000 else max(gap - header, 300),))
+        assert connection.execute(left.format("flush")).fetchone() != (SEGMENT_BYTES,)
+
+
+def test_shared_memory_that_holds_only_zeros_takes_no_room(cluster: SmallCluster) -> None:
+    """PostgreSQL clears the room for each connection's query when it starts: here, 150 MiB."""
+    wide = {"max_connections": "300", "track_activity_query_size": str(512 << 10)}
+    cluster.one = cluster.with_parameters(cluster.one, wide)
+    made(cluster)
+    server = cluster.plane.server(cluster.one.resource_id)
+    assert server is not None
+    assert cluster.value(cluster.one, "SHOW track_activity_query_size") == "512kB"
+    assert server.memory() < 150 << 20
 
 
 def test_the_library_is_of_todays_source() -> None:
