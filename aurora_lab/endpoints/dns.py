@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import difflib
 import random
 import threading
 import time
@@ -11,6 +10,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from aurora_lab.endpoints.names import normal
+from aurora_lab.runtime.later import difflib
 
 
 @dataclass(frozen=True, slots=True)

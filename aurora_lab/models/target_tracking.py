@@ -30,7 +30,6 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import StrEnum
-from statistics import fmean
 
 COOLDOWN_SECONDS = 300
 """The default of both cooldowns (FACTS 6.9)."""
@@ -142,7 +141,7 @@ class Decision:
 def average(values: Sequence[Point]) -> Point:
     """The metric of one minute: the mean of the readers' values (rules 1, 2)."""
     reported = [value for value in values if value is not None]
-    return fmean(reported) if reported else None
+    return math.fsum(reported) / len(reported) if reported else None
 
 
 def high_alarm(points: Sequence[Point], policy: Tracking, before: AlarmState) -> AlarmState:

@@ -20,7 +20,6 @@ import shutil
 import stat
 import subprocess
 import sys
-import tarfile
 import tempfile
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
@@ -32,6 +31,7 @@ from filelock import FileLock
 
 from aurora_lab.runtime import conda_forge, owned
 from aurora_lab.runtime.base import RuntimeUnavailableError
+from aurora_lab.runtime.later import tarfile
 
 SHARED = Path("/var/lib/aurora-lab")
 """Root's folder, which the servers' user can reach; other users can use its content, too."""

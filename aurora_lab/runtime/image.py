@@ -12,7 +12,6 @@ import re
 import shutil
 import subprocess
 import sys
-import tarfile
 import tempfile
 from collections.abc import Iterable
 from contextlib import suppress
@@ -23,6 +22,7 @@ from typing import Any
 from aurora_lab.runtime import engine, locales
 from aurora_lab.runtime.base import RuntimeUnavailableError
 from aurora_lab.runtime.binaries import Binaries, find_binaries, fingerprint, version_in
+from aurora_lab.runtime.later import tarfile
 from aurora_lab.runtime.versions import binaries_of
 
 REPOSITORY = "aurora-lab/postgres"

@@ -1,4 +1,4 @@
-"""Libraries that are imported when they are first used, so that a region is ready before it needs them.
+"""Libraries that are imported when they are first used, so that a region is ready sooner, and smaller.
 
     from aurora_lab.runtime.later import psycopg
 
@@ -11,7 +11,17 @@ import threading
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-__all__ = ["botocore_exceptions", "botocore_loaders", "botocore_model", "psycopg", "scramp", "sql"]
+__all__ = [
+    "botocore_exceptions",
+    "botocore_loaders",
+    "botocore_model",
+    "cbor2",
+    "difflib",
+    "psycopg",
+    "scramp",
+    "sql",
+    "tarfile",
+]
 
 _importing = threading.RLock()
 """Two threads that enter a package by different modules may each wait for the other's."""
@@ -33,9 +43,13 @@ class _Later:
 
 
 if TYPE_CHECKING:
+    import difflib
+    import tarfile
+
     import botocore.exceptions as botocore_exceptions
     import botocore.loaders as botocore_loaders
     import botocore.model as botocore_model
+    import cbor2
     import psycopg
     import scramp  # type: ignore[import-untyped]
     from psycopg import sql
@@ -43,6 +57,9 @@ else:
     botocore_exceptions = _Later("botocore.exceptions")
     botocore_loaders = _Later("botocore.loaders")
     botocore_model = _Later("botocore.model")
+    cbor2 = _Later("cbor2")
+    difflib = _Later("difflib")
     psycopg = _Later("psycopg")
     scramp = _Later("scramp")
     sql = _Later("psycopg.sql")
+    tarfile = _Later("tarfile")

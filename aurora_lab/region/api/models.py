@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import gzip
 import json
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -31,13 +31,18 @@ class _Files:
             return None
         plain = Path(f"{name}.json")
         text = plain.read_bytes() if plain.is_file() else gzip.decompress(Path(f"{plain}.gz").read_bytes())
-        return json.loads(text, object_hook=_undocumented)
+        return json.loads(text, object_hook=partial(_undocumented, {}))
 
 
-def _undocumented(items: dict[str, Any]) -> dict[str, Any]:
+def _undocumented(references: dict[str, dict[str, Any]], items: dict[str, Any]) -> dict[str, Any]:
+    """Most of what is left are references to a few shapes, such as {"shape": "String"}: each is kept once."""
     for name, item in items.items():
-        if type(item) is dict and name not in DOCUMENTED and type(item.get("documentation")) is str:
+        if type(item) is not dict:
+            continue
+        if name not in DOCUMENTED and type(item.get("documentation")) is str:
             del item["documentation"]
+        if len(item) == 1 and type(shape := item.get("shape")) is str:
+            items[name] = references.setdefault(shape, item)
     return items
 
 

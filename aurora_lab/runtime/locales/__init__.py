@@ -15,11 +15,11 @@ import os
 import secrets
 import shutil
 import struct
-import tarfile
 from functools import cache
 from pathlib import Path
 
 from aurora_lab.runtime.building import open_to_all, own_folder
+from aurora_lab.runtime.later import tarfile
 
 NAME = "en_US.UTF-8"
 PACKED = Path(__file__).with_name("en_US.utf8.tar.xz")

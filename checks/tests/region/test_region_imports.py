@@ -21,6 +21,7 @@ LATER = {
         "moto",
         "werkzeug",
     ),
+    *("cbor2", "difflib", "statistics", "tarfile"),
     *("urllib.request", "importlib.metadata", "unittest", "docker", "aurora_lab.region.rds.provider"),
     *("aurora_lab.models.billing", "aurora_lab.cluster.mysql", "aurora_lab.runtime.mysql.server"),
 }

@@ -12,8 +12,6 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, NoReturn
 from urllib.parse import parse_qs
 
-import cbor2
-
 from aurora_lab.region.api.codec.base import (
     BITS,
     WANTED,
@@ -41,6 +39,7 @@ from aurora_lab.region.api.codec.base import (
     write_error,
 )
 from aurora_lab.region.api.errors import AwsError
+from aurora_lab.runtime.later import cbor2
 
 if TYPE_CHECKING:
     from botocore.model import OperationModel, ServiceModel
