@@ -44,6 +44,8 @@ from aurora_lab.runtime.ports import free_server_port
 
 MOST_LOG_BYTES = 1 << 30
 """The maximum bytes of log in a backup; beyond it, the oldest moments can no longer be restored."""
+LARGE_BYTES = 512 << 20
+"""The size from which a second base is avoided, for the room and the time that it takes."""
 MOST_BASES = 4
 """The maximum number of bases. Each may be as large as the volume; only the template takes no extra space."""
 RUBBISH_SECONDS = 600.0

@@ -35,7 +35,7 @@ from time import monotonic, time
 
 from aurora_lab.cluster import archive as replay
 from aurora_lab.cluster import log_copies
-from aurora_lab.cluster.archive import MOST_LOG_BYTES, Archive, BackupError, Base, number
+from aurora_lab.cluster.archive import LARGE_BYTES, MOST_LOG_BYTES, Archive, BackupError, Base, number
 from aurora_lab.cluster.connections import first_line
 from aurora_lab.cluster.log_copies import HISTORY, PARTIAL, SEGMENT, SEGMENT_BYTES
 from aurora_lab.cluster.quorum import NAMES, READ_QUORUM, WRITE_QUORUM, NoReadQuorumError
@@ -48,8 +48,6 @@ from aurora_lab.runtime.patience import wait_until
 
 BASE_BYTES = 128 << 20
 """About how much log there is between two bases at most; replaying it takes a few seconds."""
-LARGE_BYTES = 512 << 20
-"""The size from which a base is no longer copied to make a newer one."""
 STEP_BYTES = 512 << 20
 """The most log that is replayed on a base at once: until that is done, the disk has both, and snapshots wait."""
 QUIET_SECONDS = 2.0

@@ -20,7 +20,7 @@ from pathlib import Path
 from time import time
 
 from aurora_lab.cluster import archive, log_copies
-from aurora_lab.cluster.archive import Archive, Base, number
+from aurora_lab.cluster.archive import LARGE_BYTES, MOST_LOG_BYTES, Archive, Base, number
 from aurora_lab.cluster.configuration import quote
 from aurora_lab.cluster.layout import Writership
 from aurora_lab.cluster.log_copies import HISTORY
@@ -197,11 +197,16 @@ class DatabasePlane(PostgreSqlPlane):
 # Log is copied from the primary's own folder each second, finished segments once. The backup starts with the template
 # that a new instance is a copy of, or else with a base backup; after enough log a newer base is made, so that no
 # restore has a long replay. `archive.py` describes the files.
+#
+# A large instance gets no base during a bulk load: the server would have reused log before the copy ended, so one copy
+# would follow the other. If the load outruns the backup, or fills it, the backup starts over when the load has ended.
 
 SEGMENT_BYTES = 1 << 20
 """The length of a segment of the lab's log."""
 BASE_BYTES = 128 << 20
 """The least log between two bases."""
+BULK_BYTES, KEPT_BYTES = 16 << 20, 64 << 20
+"""The log that a bulk load writes between two looks, at least, and the log that a server keeps (`wal_keep_size`)."""
 _POSITION = "SELECT pg_walfile_name(l), (l - '0/0')::bigint FROM pg_current_wal_lsn() AS l"
 
 
@@ -214,6 +219,8 @@ class DatabaseBackup:
         self._taking = threading.RLock()
         self._reached = ("", 0)
         """The server and the position up to which its log has been copied."""
+        self._seen = 0
+        """The position at the last look for a bulk load."""
 
     def begin(self) -> None:
         """Record the template of a new instance: with all log since, it is a backup already."""
@@ -230,26 +237,48 @@ class DatabaseBackup:
             if self.archive.contents().bases:
                 self._copy_log(server.lower())
             if self.archive.gap():
+                if self._is_large():  # No restore uses it any more, and the disk needn't have room for both.
+                    self.archive.drop_bases(KEPT_BYTES)
                 self._add_base(server.lower(), anew=True)
-                self._copy_log(server.lower())
 
-    def tend(self, server: str, earliest: float) -> None:
-        """Copy new log, make a newer base if one is due, and remove what is only needed before `earliest`."""
-        self.take(server)
+    def tend(self, server: str, earliest: float) -> bool:
+        """Copy new log, make a newer base if one is due, and remove what is only needed before `earliest`.
+
+        False if that waits for the end of a bulk load.
+        """
         with self._taking:
-            behind = self.archive.log_bytes(self.archive.contents().bases[-1].end_log)
-            if self.archive.is_worth_a_base(behind, BASE_BYTES):
-                self._add_base(server.lower(), anew=False)
+            loads = self._is_large() and self._is_loading(server.lower())
+            if not loads:
+                self.take(server)
+                if self.archive.is_worth_a_base(self._behind(), BASE_BYTES):
+                    self._add_base(server.lower(), anew=False)
+            elif self._seen - self._reached[1] <= KEPT_BYTES and self._behind() <= MOST_LOG_BYTES:
+                self._copy_log(server.lower())
         self.archive.prune(earliest)
+        return not loads
 
     def export(self, target: Path, server: str | None, until: float | None) -> None:
         """Make `target` an image of the instance at `until`, or now. Raises as `take`, and BackupError."""
         if target.exists():
             return
-        if server is not None and (until is None or until > self.archive.contents().latest):
+        if server is not None and (
+            until is None or until > self.archive.contents().latest or self.archive.gap()
+        ):
             self.take(server)
         with self._taking:
             self.archive.export(target, until)
+
+    def _is_large(self) -> bool:
+        return self.archive.base_bytes() >= LARGE_BYTES
+
+    def _is_loading(self, server: str) -> bool:
+        before = self._seen
+        ((_, self._seen),) = self._plane.servers.sessions.rows(server, _POSITION)
+        return self._seen - before > BULK_BYTES
+
+    def _behind(self) -> int:
+        """The bytes of log since the newest base."""
+        return self.archive.log_bytes(self.archive.contents().bases[-1].end_log)
 
     def _copy_log(self, server: str) -> None:
         layout, at = self._plane.layout, time()
@@ -284,3 +313,4 @@ class DatabaseBackup:
             self.archive.move_in(work, Base("", first, first, time()), anew=anew)
         finally:
             servers.runtime.remove_tree(work)
+        self._copy_log(server)

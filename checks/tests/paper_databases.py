@@ -89,9 +89,10 @@ class PaperBackup:
     def begin(self) -> None:
         self.archive.moments = (time(), time())
 
-    def tend(self, _server: str, _earliest: float) -> None:
+    def tend(self, _server: str, _earliest: float) -> bool:
         first, _ = self.archive.moments or (time(), 0.0)
         self.archive.moments = (first, time())
+        return True
 
     def export(self, target: Path, _server: str | None, until: float | None) -> None:
         target.mkdir(exist_ok=True)

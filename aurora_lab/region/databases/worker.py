@@ -100,7 +100,9 @@ class DatabaseWorker(Worker[Family]):
                 item["_lab"].get("restore") or {} for item in self.region.store.view(INSTANCE).values()
             ]
             in_use = any(restore.get("resource") == self.resource_id for restore in restores)
-            self.backup.tend(server_of(member), 0.0 if in_use else earliest_moment(self.region, member))
+            earliest = 0.0 if in_use else earliest_moment(self.region, member)
+            if not self.backup.tend(server_of(member), earliest):
+                return
         self._backed_up = pulse, monotonic() + QUIET_AGAIN_SECONDS
 
     def source(self, member: Instance) -> Instance | None:

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from aurora_lab.cluster import archive as replay
-from aurora_lab.cluster import backup, log_copies
+from aurora_lab.cluster import backup, database, log_copies
 from aurora_lab.cluster.archive import Archive, BackupError, Base, number
 from aurora_lab.cluster.mysql.backup import MySqlArchive
 from aurora_lab.cluster.types import ClusterError, Source
@@ -351,6 +351,47 @@ def test_a_large_base_that_no_log_leads_on_from_goes_before_the_next_comes(
     plane.backup.tend(0.0)
     assert meanwhile == [(None, [])]
     assert not archive.gap()
+
+
+def test_a_large_rds_instance_is_copied_once_and_after_a_bulk_load(
+    cluster: SmallCluster, embedded_ground: Ground, image: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for name, value in (("LARGE_BYTES", 1), ("BULK_BYTES", 1 << 20), ("KEPT_BYTES", 4 << 20)):
+        monkeypatch.setattr(database, name, value)
+    plane = cluster.plane = database.DatabasePlane(
+        cluster.runtime, cluster.folder, cluster.template, *cluster.tls, cluster.password
+    )
+    plane.create_volume(MASTER, DATABASE)
+    plane.start_writer(cluster.one)
+    cluster.ask(cluster.one, "CREATE TABLE t (i int)")
+    its, server = database.DatabaseBackup(cluster.runtime, plane, cluster.folder / "its"), cluster.one.name
+    its.take(server)
+    copy, bases_meanwhile = replay.base_backup, []
+
+    def base_backup(*asked: Any) -> str:
+        bases_meanwhile.append(list(its.archive.folder.glob("bases/*")))
+        return copy(*asked)
+
+    def latest_after_load(segments: int, *, outruns: bool) -> float:
+        with plane.connect(server) as administrator:
+            for _ in range(segments):
+                cluster.ask(cluster.one, "INSERT INTO t VALUES (1)")
+                ((last,),) = administrator.execute("SELECT pg_walfile_name(pg_switch_wal() - 1)")
+        if outruns:
+            (plane.layout.data(server) / "pg_wal" / last).unlink()
+        assert not its.tend(server, 0.0)
+        return its.archive.contents().latest
+
+    monkeypatch.setattr(replay, "base_backup", base_backup)
+    first = its.archive.contents().latest
+    assert first < (kept_up := latest_after_load(3, outruns=False))
+    assert latest_after_load(6, outruns=True) == latest_after_load(3, outruns=False) == kept_up
+    assert bases_meanwhile == []
+    cluster.ask(cluster.one, "INSERT INTO t VALUES (2)")
+    assert its.tend(server, 0.0)
+    assert bases_meanwhile == [[]]
+    its.export(image, server, None)
+    assert rows_of(embedded_ground, cluster, image) == [*[1] * 12, 2]
 
 
 @pytest.mark.parametrize("shares", [False, True])
