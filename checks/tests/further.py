@@ -28,7 +28,7 @@ mysql = _of(
     f"{REGION}engines/",
     f"{REGION}clusters/backtrack",
 )
-night = _of("the night on call", f"{COURSE}night/")
+night = _of("the night on call", f"{COURSE}night/", f"{COURSE}grading/night.py")
 proxies = _of("RDS Proxy", f"{REGION}proxies/", f"{REGION}protocol/")
 rds = _of("RDS instances", f"{REGION}databases/", f"{REGION}snapshots.py", f"{CLUSTER}database.py")
 servers = _of("a cluster's servers", CLUSTER)

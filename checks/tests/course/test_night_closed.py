@@ -7,6 +7,7 @@ from collections.abc import Iterator
 import pytest
 from night_shop import open_shop
 
+import further
 from aurora_lab.course.night import duty
 from aurora_lab.course.night.duty import Duty, Planned
 from aurora_lab.course.night.incidents import KNOWN
@@ -21,6 +22,7 @@ def shop() -> Iterator[Shop]:
         yield found
 
 
+@further.night
 def test_whoever_removes_the_database_gets_a_page_too(shop: Shop) -> None:
     said: list[str] = []
     rds = shop.cluster.rds

@@ -41,6 +41,7 @@ def seed_with_quick_ones(count: int) -> int:
     )
 
 
+@further.night
 @pytest.mark.timeout(900)
 def test_each_call_is_judged_by_what_the_database_did(tmp_path: Path) -> None:
     """Whoever removes the cluster loses that point, and no other."""
