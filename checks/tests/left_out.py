@@ -1,17 +1,18 @@
 """What `uv run pytest` leaves to CI: tests with the mark `ci`, each with a word on what it proves.
 
 With `unless="aurora_lab/cluster/"`, or several such names, a test is left out only while nothing there is changed.
+Each `.ci/run` runs one share of these tests. With `every=1` a test is in every run, with `every=3` in every third.
 """
 
 from __future__ import annotations
 
 import re
-from collections import Counter
+from collections import Counter, defaultdict
 
 import pytest
 
 from changes import changed_below
-from shares import deal
+from shares import deal, parsed
 
 LEFT_OUT = pytest.StashKey[Counter[str]]()
 OUTPUT = "left out"
@@ -36,12 +37,25 @@ def leave_out(config: pytest.Config, items: list[pytest.Item], but_share: str | 
     if not left_to_ci(config):
         return
     marks = {item: mark for item in items if (mark := item.get_closest_marker("ci"))}
-    others = deal(list(marks), but_share) if but_share else marks
+    others = _not_in_share(marks, but_share) if but_share else marks
     left = {item for item in others if not _is_worked_on(marks[item])}
     if left:
         found.update(str(marks[item].args[0]) for item in left)
         config.hook.pytest_deselected(items=list(left))
         items[:] = [item for item in items if item not in left]
+
+
+def _not_in_share(marks: dict[pytest.Item, pytest.Mark], share: str) -> list[pytest.Item]:
+    """The tests that other runs of CI get. Those with `every=N` are split into only N shares."""
+    number, shares = parsed(share)
+    by_period: dict[int, list[pytest.Item]] = defaultdict(list)
+    for item, mark in marks.items():
+        by_period[min(mark.kwargs.get("every", shares), shares)].append(item)
+    return [
+        item
+        for period, items in by_period.items()
+        for item in deal(items, f"{(number - 1) % period + 1}/{period}")
+    ]
 
 
 def _is_worked_on(mark: pytest.Mark) -> bool:

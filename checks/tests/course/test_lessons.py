@@ -31,15 +31,23 @@ EXERCISES = [(number, exercise) for number, lesson in LESSONS.items() for exerci
 CHANGED = changed_lessons()
 SOLVED_ALWAYS = CHANGED | {"00"}
 """The first lesson shows in any run that lessons work."""
+LAST_CORE = "09"
+"""Up to this lesson, every run of CI proves the solutions; of the later lessons, it proves a third."""
 
 
-def left_to_ci(what: str, *, unless: bool) -> tuple[pytest.MarkDecorator, ...]:
+def left_to_ci(what: str, *, unless: bool, **turns: int) -> tuple[pytest.MarkDecorator, ...]:
     """The marks of a proof that an ordinary run makes only of some lessons."""
-    return () if unless else (pytest.mark.ci(what),)
+    return () if unless else (pytest.mark.ci(what, **turns),)
 
 
 SOLUTIONS = [
-    pytest.param(number, exercise, marks=left_to_ci("solutions of lessons", unless=number in SOLVED_ALWAYS))
+    pytest.param(
+        number,
+        exercise,
+        marks=left_to_ci(
+            "solutions of lessons", unless=number in SOLVED_ALWAYS, every=1 if number <= LAST_CORE else 3
+        ),
+    )
     for number, exercise in EXERCISES
 ]
 UNSOLVED = [

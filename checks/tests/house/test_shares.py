@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
+from left_out import leave_out
 from shares import NoShareError, deal, parsed
 
 
@@ -59,3 +61,37 @@ def test_tests_that_share_nothing_are_spread_evenly(number: int) -> None:
 def test_what_is_no_share_is_refused_in_a_sentence(text: str) -> None:
     with pytest.raises(NoShareError, match="as --share=2/4"):
         parsed(text)
+
+
+class MarkedItem:
+    """A test with the mark `ci` that shares no fixture."""
+
+    fixturenames = ()
+    _fixtureinfo = SimpleNamespace(name2fixturedefs={})
+
+    def __init__(self, nodeid: str, **options: int) -> None:
+        self.nodeid = nodeid
+        self.mark = pytest.mark.ci("slow", **options).mark
+
+    def get_closest_marker(self, _name: str) -> pytest.Mark:
+        return self.mark
+
+
+def selected(items: list[Any], share: str | None) -> list[str]:
+    config: Any = SimpleNamespace(
+        stash={},
+        args=[],
+        option=SimpleNamespace(markexpr=""),
+        hook=SimpleNamespace(pytest_deselected=lambda **_: None),
+    )
+    kept = list(items)
+    leave_out(config, kept, share)
+    return [each.nodeid for each in kept]
+
+
+def test_every_sets_how_often_ci_runs_a_test() -> None:
+    items = [MarkedItem("always", every=1), MarkedItem("often", every=3), MarkedItem("seldom")]
+    runs = Counter(name for number in range(1, 31) for name in selected(items, f"{number}/30"))
+    assert runs == {"always": 30, "often": 10, "seldom": 1}
+    assert selected(items, "1/1") == ["always", "often", "seldom"]
+    assert selected(items, None) == []
