@@ -1,8 +1,11 @@
 """en_US.UTF-8, the locale of Aurora's databases, for machines without it.
 
 PostgreSQL sorts text by the C library's locales, and refuses a database whose locale is missing. Small
-systems have only C, others only their own language's. `en_US.utf8.tar.xz` is the output of this command for
-glibc's locale data, in which the Free Software Foundation claims no copyright:
+systems have only C, others only their own language's.
+
+The source of `en_US.utf8.tar.xz` is `localedata/locales/en_US` of glibc 2.36 (https://www.gnu.org/software/libc/), in
+which the Free Software Foundation claims no copyright. On Debian 12 (amd64), with the packages `locales` and
+`libc-bin` 2.36-9+deb12u15, this command makes its files byte for byte:
 
     localedef --no-archive -i en_US -f UTF-8 ./en_US.utf8
 """

@@ -1,18 +1,13 @@
-"""Compiles the libraries for MySQL's servers, for every system for which the lab includes them.
-
-    uv run --with ziglang python -m aurora_lab.runtime.mysql.build
-
-The result is identical on every machine. A test fails if a library isn't made from the present source.
-"""
+"""How the libraries for MySQL's servers are compiled. `runtime/rebuild.py` runs this with the pinned compiler."""
 
 from __future__ import annotations
 
 import hashlib
 import re
-import subprocess
-import sys
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
 
-from aurora_lab.runtime.mysql.libraries import COMPILED, NAMES, SOURCES
+from aurora_lab.runtime.mysql.libraries import NAMES, SOURCES
 
 TARGETS = {"linux-x86_64": "x86_64-linux-gnu.2.17", "linux-aarch64": "aarch64-linux-gnu.2.17"}
 OPTIONS = [
@@ -35,16 +30,11 @@ def digest(name: str) -> str:
     return hashlib.sha256(b"".join([source, *headers])).hexdigest()[:16]
 
 
-def main() -> None:
-    """Compile each library for each of TARGETS."""
-    COMPILED.mkdir(exist_ok=True)
+def build(zig: Callable[[Sequence[str], Path], None], output: Path) -> Iterator[Path]:
+    """Compile each library for each of TARGETS into the folder `output`."""
     for name in NAMES:
         for system, target in TARGETS.items():
-            library = str(COMPILED / f"{name}-{system}.so")
-            command = [sys.executable, "-m", "ziglang", "cc", f"--target={target}", *OPTIONS]
-            source = [f'-DSOURCE="{digest(name)}"', "-o", library, f"{name}.c"]
-            subprocess.run([*command, *source], check=True, cwd=SOURCES)
-
-
-if __name__ == "__main__":
-    main()
+            library = output / f"{name}-{system}.so"
+            options = [f"--target={target}", *OPTIONS, f'-DSOURCE="{digest(name)}"']
+            zig(["cc", *options, "-o", str(library), f"{name}.c"], SOURCES)
+            yield library

@@ -1,6 +1,6 @@
 """`rdsutils`: Amazon's changes to PostgreSQL itself, as a library that every server of the lab preloads.
 
-`rdsutils.c` describes them. The compiled libraries are beside it (`build.py`), so that users need no
+`rdsutils.c` describes them. The compiled libraries are beside it (`runtime/rebuild.py`), so that users need no
 compiler: for Linux, and each major version of PostgreSQL in the lab. Other systems do without it.
 """
 

@@ -226,7 +226,7 @@ def test_shared_memory_that_holds_only_zeros_takes_no_room(cluster: SmallCluster
 
 
 def test_the_library_is_of_todays_source() -> None:
-    """Where this fails: `aurora_lab/runtime/rdsutils/build.py` says how it is compiled."""
+    """Where this fails: run `python -m aurora_lab.runtime.rebuild`."""
     source = build.digest().encode()
     for name, major in product(build.TARGETS, rdsutils.MAJORS):
         assert source in (rdsutils.FOLDER / f"{name}-{major}.so").read_bytes()
