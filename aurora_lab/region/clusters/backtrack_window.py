@@ -1,6 +1,6 @@
 """The backtrack window of a cluster: the time to which its data can be taken back in place (FACTS 11.10, 12.11).
 
-A cluster has `BacktrackWindow` in its document from its creation on, or never gets it.
+A cluster has `BacktrackWindow` in its document from its creation on, or never gets it. A window of 0 stays 0.
 """
 
 from __future__ import annotations
@@ -35,6 +35,11 @@ def change_window(cluster: Cluster, seconds: int | None) -> None:
         raise bad_combination(
             f"Backtrack is not enabled for the DB cluster {cluster['DBClusterIdentifier']}. It can only be enabled "
             "when a cluster is created, restored or cloned."
+        )
+    if seconds and not cluster["BacktrackWindow"]:
+        raise bad_combination(
+            f"Backtrack was turned off for the DB cluster {cluster['DBClusterIdentifier']}, and can't be enabled "
+            "again. Restore a snapshot of it with a BacktrackWindow."
         )
     if seconds is not None and "BacktrackWindow" in cluster:
         cluster["BacktrackWindow"] = seconds

@@ -156,8 +156,10 @@ def test_a_backtrack_window(region: PaperRegion) -> None:
     cluster = region.described("shop")
     assert cluster["BacktrackWindow"] == 0
     assert "EarliestBacktrackTime" not in cluster
-    region.rds("ModifyDBCluster", DBClusterIdentifier="shop", BacktrackWindow=3600)
-    assert region.described("shop")["BacktrackWindow"] == 3600
+    code, message = region.rds.refused("ModifyDBCluster", DBClusterIdentifier="shop", BacktrackWindow=3600)
+    assert (code, "can't be enabled again" in message) == ("InvalidParameterCombination", True)
+    region.rds("ModifyDBCluster", DBClusterIdentifier="shop", BacktrackWindow=0)
+    assert region.described("shop")["BacktrackWindow"] == 0
 
 
 def test_a_snapshot_is_restored_with_its_own_engine(region: PaperRegion) -> None:
