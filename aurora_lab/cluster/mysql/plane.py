@@ -14,13 +14,15 @@ from uuid import NAMESPACE_OID, uuid5
 
 import pymysql
 
+from aurora_lab.cluster.archive import BackupError
 from aurora_lab.cluster.cluster_servers import Notes
 from aurora_lab.cluster.layout import Birth, Layout, StartedInstance, Writership
 from aurora_lab.cluster.mysql import readers, system
-from aurora_lab.cluster.mysql.backup import MySqlArchive, MySqlBackup, restore
+from aurora_lab.cluster.mysql.backup import MySqlArchive, MySqlBackup
 from aurora_lab.cluster.mysql.readers import why_behind
+from aurora_lab.cluster.mysql.replay import restore
 from aurora_lab.cluster.mysql.servers import MySqlServers
-from aurora_lab.cluster.mysql.sessions import said
+from aurora_lab.cluster.mysql.sessions import quoted, said
 from aurora_lab.cluster.mysql.template import LOWER_CASE, MySqlTemplate, defaults, lower_case
 from aurora_lab.cluster.plane import MEASURE_SECONDS, ClusterPlane, Lag, Nodes, Watch
 from aurora_lab.cluster.types import (
@@ -95,7 +97,7 @@ class MySqlPlane(ClusterPlane):
     def has_volume(self) -> bool:
         return self.layout.seed.exists()
 
-    def backtrack(self, until: float, master: Master) -> None:
+    def backtrack(self, until: float, master: Master, database: str | None = None) -> None:
         """The backup keeps what was there, so a later backtrack can go forward again. Does nothing if the volume was
         set back to that moment by an earlier call that was interrupted.
 
@@ -109,10 +111,16 @@ class MySqlPlane(ClusterPlane):
             for name in layout.names():
                 servers.kill(name)
             servers.free_volume()
-            making = restore(servers, image, until)
+            self.backup.take(None)  # the writer may have begun another file meanwhile
+            self._lag.forget()  # the positions that it has reached are undone
+            try:
+                making = restore(servers, image, until)
+            except BackupError:
+                servers.sweep(image, *layout.rubbish(layout.seed))
+                raise
             self.backup.continue_with(making)
             servers.discard(layout.seed)
-            layout.set_birth(Birth(image, "", master))
+            layout.set_birth(Birth(image, "", master, database))
             making.rename(layout.seed)
             for name in layout.names():
                 servers.discard(layout.data(name))
@@ -233,6 +241,7 @@ class MySqlPlane(ClusterPlane):
 # What a volume's first writer still has to create: the master user and the first database.
 
 log = logging.getLogger(__name__)
+_USER = "SELECT 1 FROM mysql.user WHERE user = %s"
 
 
 def is_new(servers: MySqlServers) -> bool:
@@ -247,9 +256,12 @@ def finish_volume(servers: MySqlServers, writer: str) -> None:
     if birth is None or birth.master is None:
         return
     with servers.sessions.use(writer) as connection, connection.cursor() as cursor:
-        _make_master(cursor, servers, birth.master)
-        if birth.database:
+        # If the data of a backtrack have the master user but not the database, somebody had dropped it by then.
+        backtracked = birth.template.parent == servers.layout.volume
+        dropped = backtracked and cursor.execute(_USER, (birth.master.username,))
+        if birth.database and not dropped:
             cursor.execute(f"CREATE DATABASE IF NOT EXISTS {quoted(birth.database)}")
+        _make_master(cursor, servers, birth.master)
     servers.layout.set_birth(replace(birth, master=None, database=None))
 
 
@@ -309,11 +321,6 @@ def move_to_innodb(servers: MySqlServers, writer: str) -> bool:
             except pymysql.MySQLError as error:
                 log.warning("%s.%s keeps its engine: %s", schema, table, said(error))
     return moved
-
-
-def quoted(name: str) -> str:
-    """A name as an SQL identifier."""
-    return f"`{name.replace('`', '``')}`"
 
 
 # The query that stands for `information_schema.replica_host_status` (see `aurora.c`).
@@ -417,6 +424,8 @@ def measure(servers: MySqlServers, lag: Lag, name: str, brief: bool) -> Measurem
     )
     position = transactions(executed)
     if not reader:
+        if lag.pulse is not None and position < lag.pulse.lsn:
+            lag.forget()  # its binary log was reset, so no reader will reach the earlier positions
         lag.note(position, executed, asked)
     behind = lag.of(position) if reader else None
     stuck = why_behind(servers, name, behind or 0.0) if reader else ""

@@ -123,3 +123,8 @@ def _close(connection: Connection[Any]) -> None:
 def said(error: Exception) -> str:
     """What an error says, without its number."""
     return str(error.args[-1] if error.args else error).strip().split("\n")[0]
+
+
+def quoted(name: str) -> str:
+    """A name as an SQL identifier."""
+    return f"`{name.replace('`', '``')}`"

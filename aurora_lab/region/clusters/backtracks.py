@@ -132,7 +132,7 @@ def backtrack(worker: ClusterWorker, cluster: Cluster) -> bool:
     if record is not None:
         try:
             master = Master(cluster["MasterUsername"], cluster["_lab"]["master_password"])
-            worker.plane.backtrack(record["_lab"]["until"], master)
+            worker.plane.backtrack(record["_lab"]["until"], master, cluster.get("DatabaseName"))
         except (ClusterError, ServerStartError) as error:
             status = "failed"
             worker.tell(f"The cluster could not be backtracked, and stays as it was: {error}", "failure")

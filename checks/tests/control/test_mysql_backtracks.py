@@ -22,7 +22,7 @@ def shop(region: PaperRegion, **asked: Any) -> list[float]:
     with_writer(region, BacktrackWindow=86_400, **asked)
     moments: list[float] = []
     plane: Any = region.plane_of_cluster("shop")
-    plane.backtrack = lambda until, _master: moments.append(until)
+    plane.backtrack = lambda until, _master, _database: moments.append(until)
     return moments
 
 

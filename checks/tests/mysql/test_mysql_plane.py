@@ -18,7 +18,7 @@ import pytest
 
 import further
 from aurora_lab.cluster.archive import MOST_BASES, BackupError
-from aurora_lab.cluster.mysql import backup, template
+from aurora_lab.cluster.mysql import binlog, template
 from aurora_lab.cluster.mysql.plane import move_to_innodb, transactions
 from aurora_lab.cluster.types import InstanceSpec, NotReachableError, ParameterError, Source
 from mysql_cluster import DATABASE, MASTER, MySqlCluster
@@ -140,19 +140,27 @@ def test_a_volume_is_set_back_in_place_and_forward_again(cluster: MySqlCluster) 
         cluster.ask(cluster.one, statement)
         moments.append(time.time())
     for moment, count in ((moments[0], 2), (moments[1], 1)):
+        cluster.plane.measure(cluster.one.resource_id)
         cluster.plane.backtrack(moment, MASTER)
         cluster.plane.start_writer(cluster.one)
         cluster.plane.start_reader(cluster.two, cluster.one)
         assert cluster.value(cluster.one, COUNT) == cluster.value(cluster.two, COUNT) == count
+        assert cluster.plane.measure(cluster.two.resource_id).lag_ms == 0
         cluster.ask(cluster.one, INSERT)
     assert cluster.value(cluster.one, COUNT) == 2
     first = cluster.plane.backup.archive.contents().bases[0].at
     with pytest.raises(BackupError, match="does not reach back"):
         cluster.plane.backtrack(first - 1.0, MASTER)
     assert cluster.value(cluster.one, COUNT) == 2
-    cluster.plane.backtrack(first, MASTER)  # before it was used
-    cluster.plane.start_writer(cluster.one)
-    assert cluster.ask(cluster.one, "SHOW DATABASES LIKE 'shop'", database=None) == []
+    cluster.ask(cluster.one, "DROP DATABASE shop")
+    for moment, databases in (
+        (time.time(), []),
+        (first, [("shop",)]),
+    ):  # the latter before its first instance
+        cluster.plane.backtrack(moment, MASTER, DATABASE)
+        cluster.plane.start_writer(cluster.one)
+        assert cluster.ask(cluster.one, "SHOW DATABASES LIKE 'shop'", database=None) == databases
+    assert cluster.ask(cluster.one, "SHOW TABLES") == []
 
 
 @further.mysql
@@ -187,6 +195,7 @@ def test_a_reset_of_the_binary_log_is_nothing_to_readers_and_backups(
                 cluster.ask(cluster.one, "DELETE FROM acknowledged LIMIT 1")
                 cluster.ask(cluster.one, INSERT)
                 eventually(lambda: cluster.value(cluster.two, COUNT) == 3, "the reader has it")
+            plane.measure(cluster.one.resource_id)
             cluster.ask(cluster.one, "RESET BINARY LOGS AND GTIDS")
             cluster.ask(cluster.one, INSERT)
             images.append(
@@ -197,7 +206,9 @@ def test_a_reset_of_the_binary_log_is_nothing_to_readers_and_backups(
             for reader in (cluster.two, cluster.three):
                 plane.start_reader(reader, cluster.one)
                 assert cluster.value(reader, COUNT) == number * 2
-                assert not plane.measure(reader.resource_id).stuck
+                plane.measure(cluster.one.resource_id)
+                measured = plane.measure(reader.resource_id)
+                assert (measured.stuck, measured.lag_ms) == ("", 0)
             cursor.execute(COUNT)  # a session on a reader that had all goes on
             assert cursor.fetchone() == (number * 2,)
     plane.backup.make_base(cluster.one.name)
@@ -375,11 +386,11 @@ def test_the_writer_keeps_its_log_for_the_retention_hours(cluster: MySqlCluster)
 
     def left() -> list[int]:
         kept.tend(time.time())
-        assert [file.name for file in kept.archive.logs()] == [backup.name(3)]
-        return [backup.number(row[0]) for row in cluster.ask(cluster.one, "SHOW BINARY LOGS")]
+        assert [file.name for file in kept.archive.logs()] == [binlog.name(3)]
+        return [binlog.number(row[0]) for row in cluster.ask(cluster.one, "SHOW BINARY LOGS")]
 
     assert left() == [1, 2, 3]
-    os.utime(cluster.plane.layout.seed / backup.name(1), (0, time.time() - 3 * 3600))
+    os.utime(cluster.plane.layout.seed / binlog.name(1), (0, time.time() - 3 * 3600))
     assert left() == [2, 3]
     cluster.ask(cluster.one, "CALL mysql.rds_set_configuration('binlog retention hours', NULL)")
     assert left() == [3]
@@ -408,13 +419,13 @@ def test_log_that_ends_in_the_middle_of_an_event_is_read_to_there(
     tmp_path: Path, shared: MySqlCluster
 ) -> None:
     shared.ask(shared.one, INSERT)
-    newest = backup.log_files(shared.plane.layout.seed)[-1]
-    whole = list(backup.transactions(newest))
+    newest = binlog.log_files(shared.plane.layout.seed)[-1]
+    whole = list(binlog.transactions(newest))
     assert abs(whole[-1][1] - time.time()) < 60
     torn = tmp_path / "binlog.000001"
     torn.write_bytes(newest.read_bytes()[: whole[-1][0] + 30])
-    assert list(backup.transactions(torn)) == whole[:-1]
-    assert backup.end_at(newest, whole[-2][1]) == whole[-1][0]
+    assert list(binlog.transactions(torn)) == whole[:-1]
+    assert binlog.end_at(newest, whole[-2][1]) == whole[-1][0]
 
 
 @pytest.mark.parametrize(

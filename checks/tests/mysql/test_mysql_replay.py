@@ -1,0 +1,160 @@
+"""A replay of the binary log is complete or fails, and leaves scheduled events as the writer had them."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+import further
+from aurora_lab.cluster.archive import BackupError
+from aurora_lab.cluster.mysql import binlog, replay
+from aurora_lab.cluster.mysql.scheduled_events import DISABLED, ENABLED, REPLICA_SIDE, EventDdl, parse
+from aurora_lab.cluster.types import Source
+from mysql_cluster import DATABASE, MASTER, MySqlCluster
+from small_cluster import Ground
+from waiting import eventually
+
+YEARLY = "ON SCHEDULE EVERY 1 YEAR STARTS '2037-01-01'"
+EVENTS = """
+    SELECT event_schema, event_name, status, definer, event_definition, sql_mode, time_zone, starts, on_completion,
+           event_comment, character_set_client, collation_connection, originator
+    FROM information_schema.events ORDER BY 1, 2
+"""
+
+
+@pytest.mark.parametrize(
+    ("statement", "parsed"),
+    [
+        (f"CREATE DEFINER=`a`@`%` EVENT e {YEARLY} DO ALTER EVENT f DISABLE", ("CREATE", "shop", "e")),
+        (f"create event if not exists `a``b`.do {YEARLY} disable do do 1", ("CREATE", "a`b", "do", DISABLED)),
+        (
+            f"/*!50106 CREATE*/ /*!50106 EVENT `e` {YEARLY} ENABLE DO DO 1 */",
+            ("CREATE", "shop", "e", ENABLED),
+        ),
+        ("ALTER DEFINER = event@user EVENT enable /* disable */ COMMENT 'x'", ("ALTER", "shop", "enable")),
+        ("ALTER EVENT e ON COMPLETION PRESERVE DISABLE ON SLAVE", ("ALTER", "shop", "e", REPLICA_SIDE)),
+        ("alter event a.e rename to comment disable", ("ALTER", "a", "e", DISABLED, ("shop", "comment"))),
+        ('-- why\nDROP EVENT IF EXISTS "e"', ("DROP", "shop", "e")),
+        ("DROP SCHEMA IF EXISTS other", ("DROP", "other", None)),
+        ("CREATE TABLE event (i int)", None),
+        ("CREATE DEFINER=`a`@`%` PROCEDURE p() DROP EVENT e", None),
+        ("GRANT EVENT ON *.* TO a", None),
+    ],
+)
+def test_event_ddl_is_parsed(statement: str, parsed: tuple[str, ...] | None) -> None:
+    assert parse("shop", statement) == (parsed and EventDdl(*parsed))
+
+
+@further.mysql
+def test_events_keep_their_status_in_a_backtrack(cluster: MySqlCluster) -> None:
+    def run(*statements: str, charset: str = "utf8mb4") -> None:
+        with cluster.connect(cluster.one, charset=charset) as connection, connection.cursor() as cursor:
+            for statement in statements:
+                cursor.execute(statement)
+
+    cluster.start()
+    run(*(f"CREATE EVENT {name} {YEARLY} DO DO 1" for name in ("untouched", "altered", "stopped")))
+    run(f"CREATE EVENT off {YEARLY} DISABLE DO DO 1")
+    cluster.plane.backup.make_base(cluster.one.name)
+    run(
+        "ALTER EVENT altered COMMENT 'disable'",
+        "ALTER EVENT stopped DISABLE",
+        "ALTER EVENT off RENAME TO still_off",
+        f"CREATE EVENT IF NOT EXISTS still_off {YEARLY} DO DO 1",
+        f"CREATE EVENT again {YEARLY} DISABLE DO DO 1",
+        "DROP EVENT again",
+        f"CREATE DEFINER = app@localhost EVENT again {YEARLY} DO DO 1",
+        f"CREATE EVENT replica {YEARLY} DISABLE ON SLAVE DO DO 1",
+        "CREATE TABLE ticks (i int)",
+        "CREATE EVENT tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO ticks VALUES (1)",
+        "CREATE EVENT once ON SCHEDULE AT NOW() ON COMPLETION PRESERVE DO INSERT INTO acknowledged VALUES (1)",
+    )
+    run("SET time_zone = 'Asia/Tokyo'", f"CREATE EVENT Größe {YEARLY} DO DO 'é'", charset="latin1")
+    eventually(lambda: cluster.value(cluster.one, "SELECT COUNT(*) FROM acknowledged"), "`once` has run")
+    before = cluster.ask(cluster.one, EVENTS)
+    cluster.plane.backtrack(time.time(), MASTER)
+    cluster.plane.start_writer(cluster.one)
+    after = cluster.ask(cluster.one, EVENTS)
+    assert after == before
+    assert {row[1] for row in after if row[2] == ENABLED} == {
+        "untouched",
+        "altered",
+        "again",
+        "tick",
+        "Größe",
+    }
+    ticks = cluster.value(cluster.one, "SELECT COUNT(*) FROM ticks")
+    eventually(lambda: cluster.value(cluster.one, "SELECT COUNT(*) FROM ticks") > ticks, "`tick` runs")
+    assert cluster.value(cluster.one, "SELECT COUNT(*) FROM acknowledged") == 1
+
+
+@pytest.fixture(scope="module")
+def original(shared: MySqlCluster) -> Iterator[Path]:
+    """An image whose last three log files end with one row each."""
+    shared.ask(shared.one, "CREATE TABLE replayed (i int)")
+    for number in range(3):
+        shared.ask(shared.one, "FLUSH BINARY LOGS")
+        shared.ask(shared.one, "INSERT INTO replayed VALUES (%s)", number)
+    image = shared.folder.with_name(f"{shared.folder.name}.replayed")
+    shared.plane.export(image, time.time())
+    yield image
+    shutil.rmtree(image)
+
+
+@pytest.fixture
+def image(original: Path, shared: MySqlCluster) -> Iterator[Path]:
+    """A copy that a test may damage."""
+    copy = original.with_suffix(".damaged")
+    shared.runtime.copy_tree(original, copy)
+    yield copy
+    shutil.rmtree(copy)
+
+
+def drop_last_transaction(file: Path) -> None:
+    os.truncate(file, list(binlog.transactions(file))[-1][0])
+
+
+@pytest.mark.parametrize(
+    ("index", "message"), [(-2, "is missing from the backup"), (-1, "ends before position")]
+)
+def test_missing_log_file_fails_a_restore_that_needs_it(image: Path, index: int, message: str) -> None:
+    files = binlog.log_files(image / "log")
+    ((_, before_it),) = binlog.transactions(files[-3])
+    files[index].unlink()
+    for until in (None, time.time()):
+        with pytest.raises(BackupError, match=message):
+            replay.plan(image, until)
+    assert replay.plan(image, before_it - 1e-6)
+
+
+def test_truncated_last_log_file_fails_the_restore(image: Path) -> None:
+    drop_last_transaction(binlog.log_files(image / "log")[-1])
+    with pytest.raises(BackupError, match="ends before position"):
+        replay.plan(image, time.time())
+
+
+def test_half_written_transaction_is_not_replayed(image: Path) -> None:
+    last = binlog.log_files(image / "log")[-1]
+    whole, ((position, _),) = last.read_bytes(), binlog.transactions(last)
+    with last.open("ab") as file:
+        file.write(whole[position:-5])
+    assert replay.plan(image, None)[-1].files[last] == len(whole)
+
+
+@further.mysql
+@pytest.mark.parametrize("damage", ["middle file truncated", "first file missing"])
+def test_replay_that_lacks_transactions_fails(image: Path, ground: Ground, damage: str) -> None:
+    files = binlog.log_files(image / "log")
+    if damage == "middle file truncated":
+        drop_last_transaction(files[-2])
+    else:
+        files[0].unlink()
+    with ground.cluster() as other:
+        with pytest.raises(BackupError, match=r"lacks the transactions|could not be replayed"):
+            other.plane.restore_volume(Source(image, time.time()), MASTER, DATABASE)
+        assert not other.plane.has_volume()
