@@ -578,9 +578,10 @@ lab.progress()
 # The next cells use a real AWS account and cost money. They do nothing until you tell them to: remove the `#` in the
 # first one, and name a profile from your `~/.aws` folder. The rest of the notebook stays in the lab.
 #
-# Run `aurora-lab aws plan 02` in a terminal to see what they create and what it costs. Everything is tagged with
-# `made-by=aurora-lab`, the lesson, your name, and when it expires. The last cell lists what's yours and what it costs;
-# run it again to delete everything. `aurora-lab aws teardown` does the same, even if this notebook is gone.
+# `aurora-lab aws plan 02 --profile my-profile` shows what they create and cost, and checks your permissions and default
+# VPC [8.47]. Everything is tagged `made-by=aurora-lab`. The last cell lists what's yours; run it again to delete it.
+# Without this notebook, run `aurora-lab aws teardown 02 --profile my-profile --region us-east-1`, with your profile
+# and Region.
 #
 # Here's what the lab couldn't tell you: how long does each failover take on real machines?
 

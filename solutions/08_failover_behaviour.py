@@ -867,9 +867,10 @@ lab.progress()
 # first one and name a profile from your `~/.aws` folder. They open a session of their own. (If AWS answers
 # `FreeTierRestrictionError`, your account is on the free plan, and can't run them.)
 #
-# Run `aurora-lab aws plan 08` in a terminal to see what they create and what it costs. Everything is tagged with
-# `made-by=aurora-lab`, the lesson, your name, and when it expires. The last cell lists what's yours and what it costs;
-# run it again to delete everything. `aurora-lab aws teardown` does the same, even if this notebook is gone.
+# `aurora-lab aws plan 08 --profile my-profile` shows what they create and cost, and checks your permissions and default
+# VPC [8.47]. Everything is tagged `made-by=aurora-lab`. The last cell lists what's yours; run it again to delete it.
+# Without this notebook, run `aurora-lab aws teardown 08 --profile my-profile --region us-east-1`, with your profile
+# and Region.
 #
 # What the lab couldn't tell you: how long does Aurora's own part of the gap take? And does the tier decide?
 

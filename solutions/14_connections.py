@@ -633,11 +633,13 @@ lab.progress()
 # The next cells use a real AWS account and cost money. They do nothing until you tell them to: remove the `#` in the
 # first one, and name a profile from your `~/.aws` folder. The rest of the notebook stays in the lab.
 #
-# Run `aurora-lab aws plan 14` in a terminal to see what they create and what it costs. Everything is tagged with
-# `made-by=aurora-lab`, the lesson, your name, and when it expires. The last cell lists what's yours and what it costs;
-# run it again to delete everything. `aurora-lab aws teardown` does the same, even if this notebook is gone.
+# `aurora-lab aws plan 14 --profile my-profile` shows what they create and cost, and checks your permissions and default
+# VPC [8.47]. Everything is tagged `made-by=aurora-lab`. The last cell lists what's yours; run it again to delete it.
+# Without this notebook, run `aurora-lab aws teardown 14 --profile my-profile --region us-east-1`, with your profile
+# and Region.
 #
 # From home, you can't connect to a cluster that's inside a private network. But you can ask it something over HTTPS.
+# That takes more permissions than `AmazonRDSFullAccess` has [8.48].
 
 # %% tags=["real-aws"]
 # lab.use_real_aws("my-profile")
@@ -666,6 +668,9 @@ real.get_waiter("db_instance_available").wait(DBInstanceIdentifier=f"{mine}-1")
 
 # %% [markdown]
 # Ask who you are, change the password, and ask again. (Secrets Manager charges for the secret, too: a few cents.)
+#
+# A rotation shows in `MasterUserSecret.SecretStatus` [7.45], and no waiter looks there. So the cell waits until the
+# secret has a new version and is `active` again.
 
 
 # %% tags=["real-aws"]
@@ -681,10 +686,11 @@ def who():
     return answer["records"]
 
 
+before = lab.aws.wait_for_secret(mine)  # the secret's version, once it is active
 print(who())
 rotate = {"RotateMasterUserPassword": True, "ApplyImmediately": True}
 real.modify_db_cluster(DBClusterIdentifier=mine, **rotate)
-real.get_waiter("db_cluster_available").wait(DBClusterIdentifier=mine)
+lab.aws.wait_for_secret(mine, other_than=before)
 print(who())
 
 # %% tags=["real-aws"]

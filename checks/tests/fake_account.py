@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Iterator
+from functools import partial
 from types import SimpleNamespace
 from typing import Any
 
@@ -17,6 +18,7 @@ ACCOUNT = "123456789012"
 ADA, BOB = (f"arn:aws:iam::{ACCOUNT}:user/{name}" for name in ("ada", "bob"))
 HOME, AWAY, OFF = "us-east-1", "eu-west-1", "me-south-1"
 """The account's own Region, another one, and one that is not enabled."""
+VPC = "vpc-0default"
 
 
 def refusal(
@@ -47,6 +49,8 @@ class FakeRds:
         self.denied: set[str] = set()
         """Operations that the caller may not do."""
         self.calls: list[str] = []
+        self.default_group_vpc = ""
+        """The VPC of the DB subnet group `default`, if that exists."""
         self.meta = SimpleNamespace(events=SimpleNamespace(register=lambda *_: None))
 
     def add(self, kind: Kind, name: str, tag_list: list[dict[str, str]], **more: Any) -> None:
@@ -63,6 +67,22 @@ class FakeRds:
 
     def names(self) -> set[str]:
         return {str(item[kind.name]) for kind, items in self.things.items() for item in items}
+
+    def describe_db_subnet_groups(self, **_asked: Any) -> dict[str, Any]:
+        if not self.default_group_vpc:
+            raise refusal("DBSubnetGroupNotFoundFault", "DescribeDBSubnetGroups")
+        return {"DBSubnetGroups": [{"VpcId": self.default_group_vpc}]}
+
+    def describe_db_clusters(self, **_asked: Any) -> dict[str, Any]:
+        self._called("describe_db_clusters")
+        return {"DBClusters": self.things[CLUSTER]}
+
+    def describe_db_instances(self, **_asked: Any) -> dict[str, Any]:
+        self._called("describe_db_instances")
+        return {"DBInstances": self.things[INSTANCE]}
+
+    def describe_events(self, **_asked: Any) -> dict[str, Any]:
+        return {"Events": []}
 
     def get_paginator(self, operation: str) -> Any:
         """Only describing calls have one."""
@@ -110,7 +130,7 @@ class FakeRds:
 class FakeAccount:
     """An account with two Regions that are enabled and one that is not."""
 
-    def __init__(self, arn: str = ADA, plan: str = "PAID") -> None:
+    def __init__(self, arn: str = ADA, plan: str = "PAID", number: str = ACCOUNT) -> None:
         self.regions = {name: FakeRds(name) for name in (HOME, AWAY, OFF)}
         self.regions[OFF].get_paginator = _off  # type: ignore[method-assign]
         self.home, self.away = self.regions[HOME], self.regions[AWAY]
@@ -119,15 +139,33 @@ class FakeAccount:
         self.switched_on: list[str] = []
         """Regions that not everybody has."""
         self.said: list[str] = []
+        self.number = number
+        self.default_subnets: list[str] | None = [f"{HOME}a", f"{HOME}b"]
+        """Their Availability Zones; None without a default VPC."""
+        self.denied: set[str] = set()
+        """IAM actions that the caller's policies don't allow."""
+        self.conditional: set[str] = set()
+        """IAM actions that are allowed under a condition that the simulator has no value for."""
+        self.simulated: list[dict[str, Any]] = []
+        self.secrets: Any = SimpleNamespace(
+            get_secret_value=partial(self._absent, "secretsmanager:GetSecretValue"),
+            rotate_secret=partial(self._absent, "secretsmanager:RotateSecret"),
+        )
 
-    def open(self, arn: str = "", **settings: Any) -> RealAws:
+    def open(self, arn: str = "", session: Any = None, **settings: Any) -> RealAws:
         """The account as one of its users has it."""
-        session = boto3.Session("key", "secret", region_name=HOME)
+        session = session or boto3.Session("key", "secret", region_name=HOME)
         account = RealAws(session, say=self.said.append, regions=tuple(self.regions), **settings)
-        caller = {"Account": ACCOUNT, "Arn": arn or self.arn}
+        caller = {"Account": self.number, "Arn": arn or self.arn}
         others = {
             "sts": SimpleNamespace(get_caller_identity=lambda: caller),
-            "ec2": SimpleNamespace(describe_regions=self._regions),
+            "ec2": SimpleNamespace(
+                describe_regions=self._regions, describe_vpcs=self._vpcs, describe_subnets=self._subnets
+            ),
+            "iam": SimpleNamespace(simulate_principal_policy=self._simulate, get_role=self._role),
+            "kms": SimpleNamespace(describe_key=partial(self._absent, "kms:DescribeKey")),
+            "rds-data": SimpleNamespace(execute_statement=partial(self._absent, "rds-data:ExecuteStatement")),
+            "secretsmanager": self.secrets,
             "freetier": SimpleNamespace(get_account_plan_state=self._plan_state),
         }
 
@@ -139,6 +177,39 @@ class FakeAccount:
 
     def _regions(self, **_asked: Any) -> dict[str, Any]:
         return {"Regions": [{"RegionName": name} for name in self.switched_on]}
+
+    def _authorize(self, action: str) -> None:
+        if action in self.denied:
+            raise refusal("AccessDeniedException", action.partition(":")[2])
+
+    def _absent(self, action: str, **_asked: Any) -> None:
+        self._authorize(action)
+        raise refusal("ResourceNotFoundException", action.partition(":")[2])
+
+    def _vpcs(self, **_asked: Any) -> dict[str, Any]:
+        self._authorize("ec2:DescribeVpcs")
+        return {"Vpcs": [] if self.default_subnets is None else [{"VpcId": VPC}]}
+
+    def _subnets(self, **_asked: Any) -> dict[str, Any]:
+        zones = self.default_subnets or []
+        return {"Subnets": [{"AvailabilityZone": zone, "DefaultForAz": True} for zone in zones]}
+
+    def _role(self, **asked: Any) -> dict[str, Any]:
+        self._authorize("iam:GetRole")
+        return {"Role": {"Arn": f"arn:aws:iam::{self.number}:role/path/{asked['RoleName']}"}}
+
+    def _simulate(self, **asked: Any) -> dict[str, Any]:
+        self._authorize("iam:SimulatePrincipalPolicy")
+        self.simulated.append(asked)
+        results = [
+            {
+                "EvalActionName": action,
+                "EvalDecision": "implicitDeny" if action in self.denied | self.conditional else "allowed",
+                "MissingContextValues": ["aws:MultiFactorAuthPresent"] if action in self.conditional else [],
+            }
+            for action in asked["ActionNames"]
+        ]
+        return {"EvaluationResults": results}
 
     def _plan_state(self) -> dict[str, str]:
         if self.plan not in ("FREE", "PAID"):

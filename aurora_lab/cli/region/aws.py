@@ -17,6 +17,7 @@ from aurora_lab.course.aws.account import Looked
 from aurora_lab.course.aws.cells import ENGINE, RealAws, in_place_of_aws
 from aurora_lab.course.aws.free_plan import WHAT_IT_MEANS
 from aurora_lab.course.aws.plan import BUDGET, HOURS, Plan, lesson_plan
+from aurora_lab.course.aws.preflight import Findings
 from aurora_lab.course.aws.removal import SECONDS
 from aurora_lab.course.aws.session import REGION, CredentialsError, RealAwsError, real_session
 from aurora_lab.course.aws.things import TAG_KEY, TAG_VALUE
@@ -70,12 +71,11 @@ def account_options(command: F) -> F:
 def open_account(asked: Mapping[str, Any], **settings: Any) -> RealAws:
     """The account that the options name. Raises RealAwsError, CommandError."""
     if asked["on_lab"]:
-        return in_place_of_aws(context.info(context.home()), say=click.echo, **settings)
+        return in_place_of_aws(context.info(context.home()), say=say, **settings)
     chosen = click.get_current_context().get_parameter_source("region") is not ParameterSource.DEFAULT
     regions = (asked["region"],) if chosen else None
-    return RealAws(
-        real_session(asked["profile"], asked["region"]), say=click.echo, regions=regions, **settings
-    )
+    session = real_session(asked["profile"], asked["region"])
+    return RealAws(session, say=say, regions=regions, named_profile=bool(asked["profile"]), **settings)
 
 
 @click.group("aws")
@@ -92,7 +92,10 @@ def aws_command() -> None:
 @aws_command.command("check")
 @account_options
 def check_command(**asked: Any) -> None:
-    """Show whose account and Region it is, today's engine versions, and what lessons have left there."""
+    """Show whose account and Region it is, whether the cells can run there, and what lessons have left there.
+
+    It checks the default VPC and your permissions, and shows today's engine versions.
+    """
     with explained():
         account = open_account(asked)
         _show_account(account, asked)
@@ -106,9 +109,12 @@ def check_command(**asked: Any) -> None:
         for engine in ENGINES:
             click.echo(f"{engine}: version {account.engine_version(engine)} by default today")
         looked = account.look()
-    _list(looked)
-    if looked.mine:
-        say("Remove what is yours with `aurora-lab aws teardown`.")
+        _list(looked)
+        if looked.mine:
+            say(f"Remove what is yours with `{account.teardown_command_for(looked.mine)}`.")
+        for reminder in account.reminders(looked):
+            say(reminder)
+        _report(account.preflight())
 
 
 @aws_command.command("plan")
@@ -129,7 +135,10 @@ def check_command(**asked: Any) -> None:
 )
 @account_options
 def plan_command(lesson: str, hours: float, budget: float, **asked: Any) -> None:
-    """Show what the optional cells of LESSON make, its price an hour, and for whom. It makes nothing."""
+    """Show what the optional cells of LESSON make, its price an hour, and whether the account allows it.
+
+    It makes nothing.
+    """
     with explained():
         plan = _plan(lesson)
         for line in plan.sentences(asked["region"], hours):
@@ -148,11 +157,12 @@ def plan_command(lesson: str, hours: float, budget: float, **asked: Any) -> None
         tags = ", ".join(f"{tag['Key']}={tag['Value']}" for tag in account.tags)
         click.echo(f"Tags: {tags}")
         looked = account.look(plan.lesson)
-    if looked.sentences():
-        _list(looked)
+        if looked.sentences():
+            _list(looked)
+        _report(account.preflight(plan.lesson))
     say(
         "Nothing was created. The optional cells of the lesson create it, and "
-        f"`aurora-lab aws teardown {plan.lesson}` removes it."
+        f"`{account.teardown_command(plan.lesson, account.region)}` removes it."
     )
 
 
@@ -184,7 +194,8 @@ def prices_command(**asked: Any) -> None:
 def teardown_command(lesson: str | None, yes: bool, unnamed: bool, minutes: int, **asked: Any) -> None:
     """Remove what you have made in all lessons (or LESSON), wait, and look again. Run it again after any failure.
 
-    What other people have made in the same account is shown and stays.
+    Name the profile that the cells used: only its account is searched. What other people have made there is shown and
+    stays.
     """
     number = None if lesson is None else _number(lesson)
     with explained():
@@ -193,7 +204,7 @@ def teardown_command(lesson: str | None, yes: bool, unnamed: bool, minutes: int,
         looked = account.look(number)
         if looked.going(unnamed):
             _list(looked)
-            for hint in looked.hints(unnamed):
+            for hint in account.hints(looked, unnamed, number):
                 say(hint)
             which = "what is yours and what has nobody's name on it" if unnamed else "what is yours"
             if not yes and not click.confirm(f"Delete {which}, without a snapshot?"):
@@ -223,7 +234,18 @@ def _versions(account: RealAws, plan: Plan) -> list[str]:
 def _show_account(account: RealAws, asked: Mapping[str, Any]) -> None:
     caller = account.caller()
     where = f"{account.region} of the lab on this machine, not of AWS" if asked["on_lab"] else account.region
-    click.echo(f"Account {caller.account}, as {caller.arn}; Region {where}")
+    profile = f"; profile {account.profile}" if account.profile else ""
+    click.echo(f"Account {caller.account}, as {caller.arn}; Region {where}{profile}")
+
+
+def _report(findings: Findings) -> None:
+    """Raises CommandError if the cells would fail."""
+    for warning in findings.warnings:
+        click.echo(warning)
+    if findings.errors:
+        raise CommandError(" ".join(findings.errors))
+    if not findings.warnings:
+        click.echo("Checked: the network and your permissions allow the cells.")
 
 
 def _list(looked: Looked) -> None:

@@ -53,13 +53,13 @@ class Looked:
         """What a removal deletes."""
         return (*self.mine, *(self.unnamed if unnamed else ()))
 
-    def hints(self, unnamed: bool) -> list[str]:
-        """Sentences about what a removal can delete on request."""
+    def hints(self, unnamed: bool, command: str = "aurora-lab aws teardown") -> list[str]:
+        """Sentences about what a removal can delete on request; `command` is the one that removes the rest."""
         if unnamed or not self.unnamed:
             return []
         return [
             "What has nobody's name on it stays, unless you ask for it: remove_everything(unnamed=True) in a notebook, "
-            "`aurora-lab aws teardown --unnamed` in a terminal."
+            f"`{command} --unnamed` in a terminal."
         ]
 
     def check(self) -> None:
@@ -188,11 +188,12 @@ def _lesson(thing: Thing, now: datetime) -> str:
     return f"{lesson}, expires in {hours:.1f} h" if hours > 0 else f"{lesson}, expired {-hours:.1f} h ago"
 
 
-def nothing_left(looked: Looked, lesson: str | None) -> str:
-    """The last sentence of a removal."""
+def nothing_left(looked: Looked, lesson: str | None, account: str = "") -> str:
+    """The last sentence of a removal; `account` names the one that was searched."""
     of = f" and lesson={lesson}" if lesson else ""
+    where = f" in {account}" if account else ""
     return (
-        f"Looked again: nothing tagged {TAG_KEY}={TAG_VALUE}{of} with your name on it is left in "
+        f"Looked again{where}: nothing tagged {TAG_KEY}={TAG_VALUE}{of} with your name on it is left in "
         f"{_named(looked.regions)}."
     )
 

@@ -6,8 +6,11 @@ account. A real session is one of its own (`real_account`): the learner's keys, 
 
 from __future__ import annotations
 
+import shlex
 import sys
+import time
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from functools import cached_property
@@ -19,9 +22,19 @@ from botocore.exceptions import BotoCoreError, ClientError
 
 from aurora_lab.course.aws.account import Looked, look, nothing_left, tag_backups
 from aurora_lab.course.aws.free_plan import WHAT_IT_MEANS, fitting, on_free_plan, refused
+from aurora_lab.course.aws.ledger import Deployment, deployments, teardown_command
+from aurora_lab.course.aws.permissions import BY_LESSON, COMMON, Access, Principal, check_access, required
 from aurora_lab.course.aws.plan import BUDGET, HOURS, Plan, read_plan
+from aurora_lab.course.aws.preflight import Findings, check_network, permission_findings
 from aurora_lab.course.aws.removal import PAUSE_SECONDS, SECONDS, Removal
-from aurora_lab.course.aws.session import RealAwsError, guard, in_one_sentence, lab_session, rds_regions
+from aurora_lab.course.aws.session import (
+    RealAwsError,
+    guard,
+    in_one_sentence,
+    lab_session,
+    profile_of,
+    rds_regions,
+)
 from aurora_lab.course.aws.things import (
     EXPIRES_KEY,
     LESSON_KEY,
@@ -34,6 +47,7 @@ from aurora_lab.course.aws.things import (
 )
 from aurora_lab.models.price_book import PriceBook, book_from_price_list, price_book
 from aurora_lab.region.home import RegionInfo
+from aurora_lab.runtime.patience import Patience
 
 ENGINE = "aurora-postgresql"
 LAB_PAUSE_SECONDS = 0.2
@@ -43,6 +57,8 @@ PRICE_LIST_REGION = "us-east-1"
 """Where the prices of every Region are asked for."""
 ELSEWHERE = Config(connect_timeout=5, read_timeout=20, retries={"total_max_attempts": 2})
 """For the account's other Regions: one that a firewall hides must not hold up the rest."""
+SECRET_SECONDS = 600.0
+SECRET_POLL_SECONDS = 5.0
 ASK = 'lab.use_real_aws("PROFILE"), with a profile of your own'
 
 
@@ -77,9 +93,11 @@ class RealAws:
         say: Callable[[str], None] = to_stdout,
         *,
         regions: Sequence[str] | None = None,
+        named_profile: bool = True,
     ) -> None:
         """`endpoint_url` is the lab's region in the place of AWS; `regions` are those in which to look for what was
-        made, otherwise all that AWS has. Raises RealAwsError."""
+        made, otherwise all that AWS has. Without `named_profile` the account is only the shell's default, and may
+        not be the one that the user means. Raises RealAwsError."""
         guard(session, endpoint_url)
         self._session = session
         self._endpoint_url = endpoint_url
@@ -87,9 +105,11 @@ class RealAws:
         self._budget = budget
         self._say = say
         self._regions = regions
+        self._named_profile = named_profile
         self._lesson: str | None = None
         self._expires = ""
         self._looked = False
+        self._preflight = True
         self._shown: set[tuple[str, str, str]] = set()
         """The things that somebody has been told would be deleted."""
 
@@ -98,13 +118,29 @@ class RealAws:
         """The Region's name."""
         return str(self._session.region_name)
 
+    @cached_property
+    def profile(self) -> str | None:
+        """The profile whose keys are used; None for keys from elsewhere."""
+        return profile_of(self._session)
+
+    def teardown_command(self, lesson: str | None = None, region: str | None = None) -> str:
+        """The command that removes a lesson, or all, from this account: in one Region, or in all."""
+        if self._on_lab:
+            return teardown_command(lesson, None, None, "--on-lab")
+        return teardown_command(lesson, self.profile, region)
+
+    def teardown_command_for(self, things: Sequence[Thing], lesson: str | None = None) -> str:
+        """The command that finds all of these things."""
+        regions = {thing.region for thing in things}
+        return self.teardown_command(lesson, regions.pop() if len(regions) == 1 else None)
+
     @property
     def name(self) -> str:
         """What to call the lesson's cluster: colleagues who do the same lesson in this account have other names.
 
         Raises RealAwsError.
         """
-        return f"{TAG_VALUE}-{self._begun}-{self._person.short}"
+        return self._name(self._begun)
 
     @property
     def tags(self) -> list[dict[str, str]]:
@@ -139,6 +175,105 @@ class RealAws:
         plan.check_budget(self._hours, self._budget)
         self._lesson = plan.lesson
         self._expires = f"{datetime.now(UTC) + timedelta(hours=self._hours):%Y-%m-%dT%H:%M:%SZ}"
+
+    def preflight(self, lesson: str | None = None) -> Findings:
+        """Why the cells of a lesson would fail in this account. Creates nothing. Raises RealAwsError.
+
+        Without a lesson, errors are what stops all of them, and what only some need is a warning.
+        """
+        with in_one_sentence():
+            # A cluster with express configuration is in no VPC.
+            findings = Findings() if self.express else check_network(self._client, self.region, self.profile)
+            if lesson is not None:
+                actions = required(lesson)
+                return findings + permission_findings(
+                    self._access(lesson, actions), actions, f"Lesson {lesson}"
+                )
+            findings += permission_findings(self._access("05", COMMON), COMMON, "Every lesson")
+            for number, actions in BY_LESSON.items():
+                some = permission_findings(self._access(number, actions), actions, f"Lesson {number}")
+                findings += Findings(warnings=some.errors)
+        return findings
+
+    def skip_preflight(self) -> None:
+        """Run the cells without checking VPC and permissions: IAM's simulator can be wrong about a policy."""
+        self._preflight = False
+
+    def prepare(self) -> None:
+        """Before the lesson that was begun creates something: check the account, and record it for the teardown.
+
+        Raises RealAwsError.
+        """
+        # Until the account has passed, there are no tags, so the following cells can't create anything either.
+        lesson, self._lesson = self._begun, None
+        findings = self.preflight(lesson) if self._preflight else Findings()
+        for warning in findings.warnings:
+            self._say(warning)
+        if findings.errors:
+            raise RealAwsError(
+                f"This cell was not run. {' '.join(findings.errors)} (If you know that it will work, call "
+                "lab.aws.skip_preflight() and run the cell again.)"
+            )
+        self._lesson = lesson
+        self._record(lesson)
+        self._say(
+            "To remove it, run the last cell of this part, or "
+            f"`{self.teardown_command(lesson, self.region)}` in a terminal."
+        )
+
+    def after_failure(self, error: BaseException) -> str:
+        """What a failed cell has left, and how to remove it."""
+        # After an interrupt or a timeout, AWS may still carry out a request that it has not answered.
+        answered = isinstance(error, Exception) and not isinstance(error, BotoCoreError)
+        if answered and self._lesson is None:
+            return (
+                "The cell failed. No lesson has been started on AWS in this kernel: run the first cell of this part. "
+                f"What an earlier run has left is removed by `{self.teardown_command(None, self.region)}`."
+            )
+        if answered:
+            with suppress(RealAwsError, BotoCoreError, ClientError):
+                looked = look(
+                    {self.region: self.rds}, self.region, self._person, self._lesson, on_lab=self._on_lab
+                )
+                if not (looked.blind or looked.going(unnamed=True)):
+                    self._outstanding(looked, self._lesson)
+                    return (
+                        f"The cell failed. Nothing of yours from lesson {self._lesson} is in {self.region}, so "
+                        "nothing is billed for it."
+                    )
+        return (
+            "The cell failed. What it created is still there, and still billed: run the last cell of this part, "
+            f"or `{self.teardown_command(self._lesson, self.region)}` in a terminal."
+        )
+
+    def wait_for_secret(self, cluster: str, other_than: str = "", seconds: float = SECRET_SECONDS) -> str:
+        """Wait until a cluster's managed secret is active, and return its version. Raises RealAwsError.
+
+        Just after a rotation was requested, the status may still be `active`: pass the former version as `other_than`.
+        """
+        timeout = Patience(seconds)
+        secrets = self._client("secretsmanager")
+        while True:
+            with in_one_sentence():
+                (described,) = self.rds.describe_db_clusters(DBClusterIdentifier=cluster)["DBClusters"]
+                if "MasterUserSecret" not in described:
+                    raise RealAwsError(f"The cluster {cluster} has no managed master password.")
+                secret = described["MasterUserSecret"]
+                if (status := secret["SecretStatus"]) == "active":
+                    version = str(secrets.get_secret_value(SecretId=secret["SecretArn"])["VersionId"])
+                    if version != other_than:
+                        return version
+            if status == "impaired":
+                raise RealAwsError(
+                    f"The secret of {cluster} is impaired: RDS has lost access to it or to its KMS key, and can't "
+                    "rotate it."
+                )
+            if timeout.ends():
+                state = "has no new version" if status == "active" else f"is still {status}"
+                raise RealAwsError(
+                    f"After {seconds:g} s the secret of {cluster} {state}: run the cell again."
+                )
+            time.sleep(LAB_PAUSE_SECONDS if self._on_lab else SECRET_POLL_SECONDS)
 
     def price(self, plan: Plan) -> list[str]:
         """What a plan makes and costs here, a line each."""
@@ -219,7 +354,7 @@ class RealAws:
             self.remove(looked, unnamed, lesson, seconds)
             return
         self._shown = keys
-        for sentence in (*looked.sentences(), *looked.hints(unnamed)):
+        for sentence in (*looked.sentences(), *self.hints(looked, unnamed, lesson)):
             self._say(sentence)
         which = "what is yours and what has nobody's name on it" if unnamed else "what is yours"
         self._say(
@@ -237,11 +372,78 @@ class RealAws:
             pause = LAB_PAUSE_SECONDS if self._on_lab else PAUSE_SECONDS
             Removal(self._clients, self._say, pause, self._on_lab).remove(going, seconds)
             looked = self.look(lesson)
-        for sentence in (*looked.sentences(), *looked.hints(unnamed)):
+        for sentence in (*looked.sentences(), *self.hints(looked, unnamed, lesson)):
             self._say(sentence)
         looked.check()
-        if not looked.mine:
-            self._say(nothing_left(looked, lesson))
+        if looked.mine:
+            return
+        if elsewhere := self._outstanding(looked, lesson):
+            done = f"Removed from {self._title}, but there is more. " if going else ""
+            raise RealAwsError(done + " ".join(deployment.reminder() for deployment in elsewhere))
+        others = [name for name in self._session.available_profiles if name != self.profile]
+        if others and not (going or self._on_lab or self._named_profile):
+            # The cells always name a profile, and may have run on another computer or with an earlier release.
+            command = teardown_command(lesson, others[0] if len(others) == 1 else "PROFILE", None)
+            self._say(
+                f"Nothing was removed: only {self._title} was searched. If the cells used another profile "
+                f"({', '.join(map(shlex.quote, sorted(others)))}), run `{command}`."
+            )
+        else:
+            self._say(nothing_left(looked, lesson, "" if self._on_lab else self._title))
+
+    def hints(self, looked: Looked, unnamed: bool, lesson: str | None = None) -> list[str]:
+        """How to remove what has nobody's name on it, if there is any."""
+        return looked.hints(unnamed, self.teardown_command_for(looked.going(unnamed=True), lesson))
+
+    def reminders(self, looked: Looked, lesson: str | None = None) -> list[str]:
+        """Where else lessons were run from this computer, besides what was found. Raises RealAwsError."""
+        shown = {(thing.region, thing.person) for thing in looked.mine}
+        return [
+            deployment.reminder()
+            for deployment in self._outstanding(looked, lesson)
+            if (deployment.region, deployment.person) not in shown
+        ]
+
+    def _record(self, lesson: str) -> None:
+        if self.profile is None:
+            return
+        try:
+            Deployment(lesson, self._caller.account, self.profile, self.region, self._person.tag).record()
+        except OSError as error:
+            self._say(f"The lab can't record which profile you use ({error}): keep the following command.")
+
+    def _outstanding(self, looked: Looked, lesson: str | None) -> list[Deployment]:
+        """The recorded deployments that `looked` doesn't show to be gone. The records of the others are deleted."""
+        things = (*looked.mine, *looked.others, *looked.unnamed)
+        present = {(thing.region, thing.person, thing.tags.get(LESSON_KEY)) for thing in things}
+        outstanding = []
+        for each in () if self._on_lab else deployments(lesson):
+            searched = each.account == self._caller.account and each.region in looked.regions
+            if searched and not looked.blind and (each.region, each.person, each.lesson) not in present:
+                with suppress(OSError):
+                    each.file.unlink()
+            else:
+                outstanding.append(each)
+        return outstanding
+
+    def _access(self, lesson: str, actions: Sequence[str]) -> Access:
+        if self._on_lab:
+            return Access()  # The lab enforces no IAM policies.
+        principal = Principal(self._caller.arn, self._caller.account, self.region)
+        tags = {TAG_KEY: TAG_VALUE, LESSON_KEY: lesson, PERSON_KEY: self._person.tag}
+        return check_access(self._client, principal, actions, self._name(lesson), tags)
+
+    def _name(self, lesson: str) -> str:
+        return f"{TAG_VALUE}-{lesson}-{self._person.short}"
+
+    @property
+    def _title(self) -> str:
+        profile = f" (profile {self.profile!r})" if self.profile else ""
+        return f"account {self._caller.account}{profile}"
+
+    @cached_property
+    def _caller(self) -> Caller:
+        return self.caller()
 
     @property
     def _begun(self) -> str:
@@ -254,7 +456,7 @@ class RealAws:
 
     @cached_property
     def _person(self) -> Person:
-        return person(self.caller().arn)
+        return person(self._caller.arn)
 
     @property
     def _on_lab(self) -> bool:
@@ -327,6 +529,7 @@ class RealAwsCells:
             for sentence in self._aws.price(self._aws.allowed(plan)):
                 self._say(sentence)
             self._aws.begin(plan)
+            self._aws.prepare()
             self._plan = plan
         try:
             self._run(source)
@@ -335,7 +538,4 @@ class RealAwsCells:
                 self._aws.free_plan = True
                 fitting(self._plan)
                 raise RealAwsError(f"{WHAT_IT_MEANS} Run this cell again: it then asks for one.") from error
-            raise RealAwsError(
-                "The cell failed. What it created is still there, and still billed: run the last cell of this part, "
-                "or `aurora-lab aws teardown` in a terminal."
-            ) from error
+            raise RealAwsError(self._aws.after_failure(error)) from error

@@ -105,6 +105,13 @@ def real_session(profile: str | None, region: str, folder: str = "~/.aws") -> bo
     return boto3.Session(botocore_session=session)
 
 
+def profile_of(session: boto3.Session) -> str | None:
+    """The profile that the session's keys come from; None for keys of the environment or of the program."""
+    if session.get_credentials().method in ("env", "explicit"):
+        return None
+    return str(session.profile_name) if session.profile_name in session.available_profiles else None
+
+
 def rds_regions(session: boto3.Session) -> tuple[str, ...]:
     """The Regions with RDS that the session's keys may be good for."""
     partition = session.get_partition_for_region(session.region_name)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 from playwright.sync_api import Page
@@ -20,8 +21,9 @@ def page() -> Iterator[Page]:
 
 
 @pytest.fixture
-def sealed() -> Iterator[None]:
-    """Nothing leaves this machine, nor is it tried."""
+def sealed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """Nothing leaves this machine, nor is it tried; and the user's own record of AWS accounts is not touched."""
+    monkeypatch.setattr("aurora_lab.course.aws.ledger.folder", lambda: tmp_path / "ledger")
     with no_way_out() as tried:
         yield
     assert tried == []

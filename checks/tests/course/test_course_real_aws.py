@@ -39,6 +39,7 @@ def account(**settings: Any) -> RealAws:
     session = boto3.Session("key", "secret", region_name=settings.pop("region", "us-east-1"))
     found = RealAws(session, **settings)
     found.__dict__.update(_person=person(ADA), free_plan=False)
+    found.skip_preflight()
     return found
 
 
@@ -107,7 +108,9 @@ def test_a_cell_that_fails_says_what_is_still_billed() -> None:
 
     cells = RealAwsCells(fail, lambda _sentence: None)
     cells.allow(account())
-    with pytest.raises(RealAwsError, match=r"still there, and still billed: .* `aurora-lab aws teardown`"):
+    with pytest.raises(
+        RealAwsError, match=r"still billed: .* `aurora-lab aws teardown 05 --region us-east-1`"
+    ):
         cells.cell(PLAN, "spend()")
 
 

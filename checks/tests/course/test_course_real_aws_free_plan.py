@@ -122,6 +122,6 @@ def test_the_terminal_asks_and_removes_what_is_yours(
     assert "aurora-lab-05" in account.home.names()
     agreed = command(account, "teardown", answer="y\n")
     assert (agreed.exit_code, account.home.names()) == (0, {"bobs", "bobs-1", "old", "old-1"}), agreed.output
-    assert "teardown --unnamed" in agreed.output
+    assert "teardown --region us-east-1 --unnamed" in agreed.output
     agreed = command(account, "teardown", "--unnamed", "--yes")
     assert (agreed.exit_code, account.home.names()) == (0, {"bobs", "bobs-1"}), agreed.output
