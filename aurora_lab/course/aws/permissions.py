@@ -87,7 +87,8 @@ def check_access(
         if error.response["Error"]["Code"] not in NO_SIMULATION:
             raise
         return _probe(client, principal, actions)
-    denied, unverified = set(), set()
+    denied: set[str] = set()
+    unverified: set[str] = set()
     for result in results:
         if result["EvalDecision"] != "allowed":
             # A condition that the simulator has no value for, such as MFA, may well hold in a real request.

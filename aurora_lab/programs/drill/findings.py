@@ -9,15 +9,13 @@ from dataclasses import dataclass, field
 
 from aurora_lab.programs.cluster import MYSQL, POSTGRESQL
 from aurora_lab.programs.drill import examples
+from aurora_lab.programs.drill.output import READ_ONLY, last_error
 
-ERROR = re.compile(r"error|exception|fatal|panic|failed", re.IGNORECASE)
 OF_A_CONNECTION = re.compile(
     r"connect|closed|socket|server|pipe|EOF|time(d ?|-)?out|pool|sql|postgres|\bpg|\bpq\b|\b(08|57P)\w{2,3}\b"
     r"|read.only|\bECONN",
     re.IGNORECASE,
 )
-CONTINUED = (" ", "\t", "(", "HINT:", "DETAIL:")
-"""How the lines begin that only add to an error."""
 LAST_CHARACTERS, LAST_LINES = 240, 10
 UNHEARD = "'error' event"
 CRASHES = (signal.SIGSEGV, signal.SIGILL, signal.SIGFPE)
@@ -122,6 +120,13 @@ class Outcome:
     """Its connections that stayed open with a request for a server that had vanished, while it wrote on others."""
     woke: bool = False
     """Whether it printed an error when the drill closed the connections to a server that had vanished."""
+    refusals_go_on: bool = False
+    """Whether a reader still refused its writes after the rest of it had been writing again for a while."""
+
+    @property
+    def stuck_on_reader(self) -> bool:
+        """Whether some of its workers are alive, and keep writing to a reader."""
+        return self.refusals_go_on or (self.errors_go_on and bool(READ_ONLY.search(self.last_line)))
 
     @property
     def fewer_sessions(self) -> bool:
@@ -169,11 +174,13 @@ class Outcome:
         elif self.unanswered and not self.twice:
             said += " There's no sign that it stored a transaction twice."
         if self.fewer_sessions:
+            why = _advice_for_workers(self, "Has a worker ended, or does its pool just need fewer?")
             said += (
                 f" But only {self.sessions_after} of its connections wrote afterwards, and {self.sessions_before} "
-                "before. Has a worker ended, or does its pool just need fewer?"
-                f"{_said(self)}"
+                f"before. {why}{_said(self)}"
             )
+        elif self.stuck_on_reader:
+            said += f" {_advice_for_workers(self, '')}"
         if self.waiting:
             said += f" But {_left_waiting(self)} Was anything still waiting for it? If so, limit that wait."
         elif self.woke and not self.last_line:
@@ -197,12 +204,6 @@ class Mistake:
     """Which of `examples.EXAMPLES` mends it, if not the one of its own name."""
 
 
-def last_error(lines: Sequence[str]) -> str:
-    """The last line with an error; empty if there is none."""
-    errors = [line for line in lines if ERROR.search(line) and not line.startswith(CONTINUED)]
-    return errors[-1].strip() if errors else ""
-
-
 def new_error(lines: Sequence[str], before: Sequence[str]) -> str:
     """The last error about a connection, unless the program printed the same when all was well; empty if none."""
     return last_error(list(filter(_is_news(before), lines)))
@@ -219,12 +220,6 @@ def errors_go_on(lines: Sequence[tuple[float, str]], before: Sequence[str], now:
 def _is_news(before: Sequence[str]) -> Callable[[str], bool]:
     usual = {re.sub(r"\d+", "", line) for line in before}
     return lambda line: bool(OF_A_CONNECTION.search(line)) and re.sub(r"\d+", "", line) not in usual
-
-
-def last_words(lines: Sequence[str]) -> str:
-    """The line that says best why a program ended: its last error, or what it printed last."""
-    said = [line for line in lines if line.strip() and not line.startswith(CONTINUED)]
-    return last_error(lines) or next(reversed(said), "").strip()
 
 
 def telling(lines: Sequence[str]) -> list[str]:
@@ -275,11 +270,32 @@ def _old_password(outcome: Outcome) -> str:
     )
 
 
+def _reader_advice(outcome: Outcome) -> str:
+    return f"A pool's usual test (SELECT 1) works on a reader, too. {WORDS[outcome.engine].reader}"
+
+
+def _refused(outcome: Outcome) -> str:
+    return _many(outcome.refused_writes, "write") if outcome.refused_writes else "its writes"
+
+
 def _writes_to_a_reader(outcome: Outcome) -> str:
-    return (
-        f"Its connections led to a reader, which refused {_many(outcome.refused_writes, 'write')}.\n"
-        f"A pool's usual test (SELECT 1) works on a reader, too. {WORDS[outcome.engine].reader}"
-    )
+    return f"Its connections led to a reader, which refused {_refused(outcome)}.\n{_reader_advice(outcome)}"
+
+
+def _advice_for_workers(outcome: Outcome, otherwise: str) -> str:
+    """For a program of which only a part writes again; `otherwise` asks whether workers have ended."""
+    if outcome.stuck_on_reader:
+        return (
+            f"Some of its connections stayed with a reader, which refused {_refused(outcome)}. "
+            f"{_reader_advice(outcome)}"
+        )
+    if outcome.refused_writes:  # A worker may have ended at the refusal, or be pausing before its next try.
+        return f"{otherwise} A reader had refused {_refused(outcome)}. {WORDS[outcome.engine].reader}"
+    return otherwise
+
+
+def _example_for_workers(outcome: Outcome) -> str:
+    return examples.READER if outcome.stuck_on_reader else ""
 
 
 def _reasons_to_hang(outcome: Outcome) -> list[str]:
@@ -336,18 +352,22 @@ def _waits_in_part(outcome: Outcome) -> str:
 
 def _stopped_in_part(outcome: Outcome) -> str:
     said = _said(outcome)
+    ended = "Did a thread or a worker end at its first error? Each one has to catch it, and open a new connection."
     return (
         f"It went on, but wrote nothing more to {', '.join(outcome.silent)}, as it had all the time before.{said}\n"
-        "Did a thread or a worker end at its first error? Each one has to catch it, and open a new connection."
+        f"{_advice_for_workers(outcome, ended)}"
     )
 
 
 def _lost_workers(outcome: Outcome) -> str:
+    ended = (
+        "Did threads or workers end at an error, or do they pause for long? Each one has to catch it, and open a new "
+        "connection."
+    )
     return (
         f"It went on with {outcome.sessions_after} of its {outcome.sessions_before} connections, and stored only "
         f"{outcome.work_left:.0%} as much as after a new start.{_said(outcome)}\n"
-        "Did threads or workers end at an error, or do they pause for long? Each one has to catch it, and open a new "
-        "connection."
+        f"{_advice_for_workers(outcome, ended)}"
     )
 
 
@@ -381,7 +401,7 @@ def _is_back(outcome: Outcome, limits: Limits) -> bool:
 
 def _stays_with_a_reader(outcome: Outcome) -> bool:
     """One that was only refused at first may well have closed that connection, and be pausing."""
-    return outcome.refused_writes > 0 and outcome.still_refused
+    return (outcome.refused_writes > 0 and outcome.still_refused) or outcome.stuck_on_reader
 
 
 def _sees_a_hang(outcome: Outcome, limits: Limits) -> bool:
@@ -403,8 +423,10 @@ MISTAKES = {
         _writes_to_a_reader,
     ),
     "hangs": Mistake(_sees_a_hang, _hangs, lambda outcome: _reasons_to_hang(outcome)[0]),
-    "stopped in part": Mistake(lambda outcome, _: bool(outcome.silent), _stopped_in_part),
-    "lost workers": Mistake(lambda outcome, _: outcome.work_left < 1, _lost_workers),
+    "stopped in part": Mistake(
+        lambda outcome, _: bool(outcome.silent), _stopped_in_part, _example_for_workers
+    ),
+    "lost workers": Mistake(lambda outcome, _: outcome.work_left < 1, _lost_workers, _example_for_workers),
     "stopped reading": Mistake(
         lambda outcome, _: bool(outcome.unread),
         _stopped_reading,

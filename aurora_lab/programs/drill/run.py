@@ -20,11 +20,11 @@ from aurora_lab.programs.drill.findings import (
     ending,
     errors_go_on,
     judge,
-    last_words,
     new_error,
     telling,
 )
 from aurora_lab.programs.drill.incidents import LACKING, Incident, NotHereError, Scene
+from aurora_lab.programs.drill.output import at_exit, last_words
 from aurora_lab.programs.drill.program import Program
 from aurora_lab.programs.drill.reads import Reads
 from aurora_lab.programs.drill.recorders import recorder_of
@@ -226,7 +226,10 @@ class Drill:
             back = self._back(pulse, pace)
             begin, end = scene.began, time.time()
             if back is not None:
+                # A worker that ended at its first refusal is gone by now: further ones are of a live worker.
+                latest = None if incident.mute else recorder.refusals()
                 outcome.silent = self._silent(calm, begin, back)
+                outcome.refusals_go_on = latest is not None and latest()[0] > 0
                 if read and self._reads and not outcome.silent:
                     outcome.unread = self._reads.given_up(read, self._limits.gap + pace)
                 if incident.mute:
@@ -244,7 +247,10 @@ class Drill:
             undone = time.time()
         self._works = outcome.wrote_again and not outcome.silent and not outcome.unread
         outcome.note = scene.note
-        outcome.last_line = new_error(said, usual) if outcome.exit_code is None else last_words(said)
+        if outcome.exit_code is None:
+            outcome.last_line = new_error(said, usual)
+        else:
+            outcome.last_line = last_words(at_exit(program.timed_lines(begin)))
         outcome.refused_writes, outcome.refused_logins = refusals()
         outcome.still_refused = outcome.refused_writes > 0 and later()[0] > 0
         cluster.wait()
@@ -395,10 +401,12 @@ class Drill:
         """
         self._progress("watching whether all its workers come back")
         patience = Patience(self._limits.gap)
+        refusals = self._recorder.refusals()
         while True:
             outcome.sessions_after, rate = self._work()
             if not outcome.fewer_sessions or patience.ends():
                 break
+        outcome.refusals_go_on = outcome.fewer_sessions and refusals()[0] > 0
         if not outcome.fewer_sessions or not 0 < rate <= LESS_WORK * usual:
             return
         self._works = False

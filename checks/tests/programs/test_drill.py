@@ -16,8 +16,9 @@ from click.testing import CliRunner
 import further
 from aurora_lab.cli import drill as command
 from aurora_lab.programs.drill import report
-from aurora_lab.programs.drill.findings import MISTAKES, Limits, Outcome, judge, last_words, new_error
+from aurora_lab.programs.drill.findings import MISTAKES, Limits, Outcome, judge, new_error
 from aurora_lab.programs.drill.incidents import INCIDENTS, Incident, Scene, Strike
+from aurora_lab.programs.drill.output import last_words
 from aurora_lab.programs.drill.reads import tables_in
 from aurora_lab.programs.drill.run import MORE_STRIKES, another_strike
 
@@ -60,6 +61,15 @@ for _ in range(2):
     time.sleep(0.3)
 {STUBBORN.replace("values (%s, 2)", "values (-%s, 2)").replace('print("confirmed orders", number)', "pass")}"""
 """Of three that write to one table, only one connects again."""
+IGNORES_25006 = STUBBORN.replace("orders", "jobs").replace(
+    "    except psycopg",
+    "    except psycopg.errors.ReadOnlySqlTransaction:\n        pass\n    except psycopg",
+)
+KEEPS_READER = f"""
+import threading
+threading.Thread(target=exec, args=[{IGNORES_25006!r}, {{}}]).start()
+{STUBBORN}"""
+"""Its first thread stays alive, and silently keeps a connection on which its writes are refused."""
 SHRINKING = """
 import itertools, os, time, psycopg
 
@@ -199,6 +209,9 @@ def test_a_program_that_ends_by_itself_is_not_blamed_for_an_incident(tmp_path: P
     ("source", "incident", "mistakes", "advice"),
     [
         pytest.param(HALF, "failover", ["stopped in part"], "nothing more to jobs", id="half"),
+        pytest.param(
+            KEEPS_READER, "old-names", ["stopped in part"], "stayed with a reader", id="keeps a reader"
+        ),
         pytest.param(NOISY, "vanish", ["hangs"], "tcp_user_timeout", id="noisy"),
         pytest.param(ONE_WAITS, "vanish", ["waits in part"], "kept 1 connection", id="one waits"),
         pytest.param(

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import signal
+import subprocess
+import sys
 from typing import Any
 
 import pytest
@@ -14,10 +16,10 @@ from aurora_lab.programs.drill.findings import (
     Outcome,
     errors_go_on,
     judge,
-    last_words,
     new_error,
     telling,
 )
+from aurora_lab.programs.drill.output import at_exit, last_words
 
 NODE = """\
 node:events:502
@@ -83,6 +85,101 @@ def test_the_advice_for_a_hang_follows_from_its_errors(
     text = said(gap=8.0, wrote_again=False, mute=mute, last_line=last, errors_go_on=again)
     assert [each for each in (LIMIT, KEPT, PAUSE) if each in text] == advice
     assert ("--gap" in text) == (advice == [PAUSE])
+
+
+CAUGHT = "error: connection refused, trying again"
+READ_ONLY = "cannot execute INSERT in a read-only transaction"
+RETRIES = """
+import atexit, logging, sys
+class PoolTimeout(Exception): ...
+for _ in range(2):
+    try:
+        raise ConnectionError("caught")
+    except ConnectionError:
+        logging.exception("connection error")
+"""
+
+
+@pytest.mark.parametrize(
+    ("ending", "cause"),
+    [
+        ("raise PoolTimeout('no connection')", "PoolTimeout: no connection"),
+        ("raise PoolTimeout('no connection\\n- host a: error')", "PoolTimeout: no connection"),
+        ("atexit.register(logging.error, 'failed to close'); raise PoolTimeout('none')", "PoolTimeout: none"),
+        ("sys.exit('giving up')", "giving up"),
+        ("try: 1 / 0\nexcept Exception as error: raise PoolTimeout('none') from error", "PoolTimeout: none"),
+    ],
+)
+def test_cause_of_a_python_exit_is_not_a_caught_error(ending: str, cause: str) -> None:
+    done = subprocess.run(
+        [sys.executable, "-c", RETRIES + ending], capture_output=True, text=True, check=False
+    )
+    assert last_words(done.stderr.splitlines()) == cause
+
+
+@pytest.mark.parametrize(
+    ("output", "cause"),
+    [
+        (
+            "panic: no pool\n\ngoroutine 1 [running]:\nmain.fatal()\n\tmain.go:9\nexit status 2",
+            "panic: no pool",
+        ),
+        ("2026/01/01 giving up\nexit status 1", "2026/01/01 giving up"),
+        ('Exception in thread "main" Gone\n\tat A.main\nPool - Shutdown', 'Exception in thread "main" Gone'),
+        (
+            "a.rb:3:in 'run': no server (PG::ConnectionBad)\n\tfrom a.rb:9",
+            "a.rb:3:in 'run': no server (PG::Con",
+        ),
+        ("a.js:3\n  throw 'gone';\n  ^\ngone\n(Use `node --trace-uncaught`)\n\nNode.js v20.20.2", "gone"),
+        ("thread 'main' panicked at main.rs:2:5:\nno pool\nnote: run with `RUST_BACKTRACE=1`", "no pool"),
+        (
+            "PHP Fatal error:  Uncaught Gone\nStack trace:\n#0 {main}\n  thrown in a.php",
+            "PHP Fatal error:  Unc",
+        ),
+    ],
+)
+def test_cause_of_an_exit_in_other_languages(output: str, cause: str) -> None:
+    assert last_words([CAUGHT, *output.splitlines()]).startswith(cause)
+
+
+def test_traceback_long_before_the_exit_is_not_its_cause() -> None:
+    traceback = ["Traceback (most recent call last):", '  File "a.py", line 3, in <module>', GONE]
+    assert (
+        last_words(at_exit([*((1.0, line) for line in traceback), (4.0, "queue is empty")]))
+        == "queue is empty"
+    )
+    assert at_exit([]) == []
+
+
+@pytest.mark.parametrize(
+    "symptom",
+    [
+        {"silent": ["jobs"]},
+        {"work_left": 0.3},
+        {"sessions_before": 3, "sessions_after": 1},
+        {"wrote_again": False},
+    ],
+)
+@pytest.mark.parametrize(
+    "evidence",
+    [
+        {"refused_writes": 40, "refusals_go_on": True},
+        {"errors_go_on": True, "last_line": new_error([READ_ONLY], [])},
+    ],
+)
+def test_live_workers_on_a_reader_get_the_advice_for_25006(
+    symptom: dict[str, Any], evidence: dict[str, Any]
+) -> None:
+    text = said(**symptom, **evidence)
+    assert "SQLSTATE 25006" in text
+    assert "?" not in text
+    assert "error 1290 or 1836" in said(**symptom, **evidence, engine=MYSQL)
+
+
+def test_worker_that_was_refused_once_may_have_ended() -> None:
+    text = said(silent=["jobs"], refused_writes=1)
+    assert ("worker end" in text, "SQLSTATE 25006" in text) == (True, True)
+    assert "25006" not in said(silent=["jobs"])
 
 
 def test_a_crash_has_no_exit_code_and_cannot_be_caught() -> None:
