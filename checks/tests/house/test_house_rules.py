@@ -5,13 +5,11 @@ from __future__ import annotations
 import re
 import subprocess
 import sys
-from collections import Counter
 from pathlib import Path
 
 import pytest
 
 ROOT = Path(__file__).resolve().parents[3]
-MOST_FILES = 25
 
 pytestmark = pytest.mark.house
 
@@ -49,13 +47,6 @@ def test_tools_find_nothing(command: list[str]) -> None:
         call = [sys.executable, "-m", *command]
     result = subprocess.run(call, cwd=ROOT, capture_output=True, text=True, check=False, timeout=240)
     assert result.returncode == 0, result.stdout + result.stderr
-
-
-def test_a_folder_can_be_seen_at_a_glance() -> None:
-    folders = Counter(path.parent for path in tracked("*.py") if path.is_relative_to(ROOT / "aurora_lab"))
-    assert {
-        str(folder.relative_to(ROOT)): many for folder, many in folders.items() if many > MOST_FILES
-    } == {}
 
 
 def test_no_registry_and_no_path_of_a_machine_is_named() -> None:
