@@ -6,7 +6,7 @@ import os
 import shutil
 import sys
 import tempfile
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -19,12 +19,14 @@ from aurora_lab.course.surroundings import tools_folder
 from aurora_lab.region.home import Home, RegionInfo, default_home
 from aurora_lab.region.outside import client
 from aurora_lab.region.outside.client import Age, RegionError
-from aurora_lab.region.outside.environment import enter, lead_aws_cli
+from aurora_lab.region.outside.environment import enter
+from aurora_lab.region.outside.launchers import lead_aws_cli
 from aurora_lab.region.outside.sweeping import sweep
 from aurora_lab.region.state.clock import DEFAULT_SCALE
 from aurora_lab.region.store import StateError
 from aurora_lab.runtime.base import RuntimeUnavailableError
 from aurora_lab.runtime.disk import FULL
+from aurora_lab.runtime.environment import replace
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -126,13 +128,7 @@ def agree(question: str, change: str, yes: bool, details: Iterable[str] = ()) ->
 def lead_here(home: Home, found: RegionInfo) -> None:
     """Set this process's environment for the region. Raises OSError."""
     lead_aws_cli(home, found, os.environ)
-    replace_environment(enter(home, found, tools_folder(), os.environ, remember=False).apply(os.environ))
-
-
-def replace_environment(environment: Mapping[str, str]) -> None:
-    for name in set(os.environ) - set(environment):
-        del os.environ[name]
-    os.environ.update(environment)
+    replace(os.environ, enter(home, found, tools_folder(), os.environ, remember=False).apply(os.environ))
 
 
 def require_home(folder: Path) -> None:

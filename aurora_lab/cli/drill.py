@@ -7,13 +7,14 @@ import os
 import random
 import shutil
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from pathlib import Path
 
 import click
 
 from aurora_lab.cli import context
+from aurora_lab.cli.encoding import json_needs_ascii
 from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.options import home_option
 from aurora_lab.programs.cluster import (
@@ -33,6 +34,7 @@ from aurora_lab.programs.drill.run import Drill, DrillError
 from aurora_lab.programs.names import found_by_name
 from aurora_lab.programs.settings import FOR_PEOPLE, environment
 from aurora_lab.region.outside import client
+from aurora_lab.runtime.environment import isolated
 
 NAMES = tuple(incident.name for incident in INCIDENTS)
 READERS, DATABASE = 2, "app"
@@ -180,11 +182,12 @@ def drill_command(
         if junit:
             junit.write_bytes(report.as_junit(so_far(), seed))
 
+    users = dict(os.environ)
     try:
-        with context.console(error=True).status("starting a region") as status:
-            place = _known(cluster) if cluster else _new(engine or POSTGRESQL, sign_in, status.update)
+        with isolated(), context.console(error=True).status("starting a region") as status:
+            place = _known(cluster, users) if cluster else _new(engine or POSTGRESQL, sign_in, status.update)
             with place as found, log.open("w", encoding="utf-8") if log else nullcontext() as printed:
-                variables = environment(found, os.environ)
+                variables = environment(found, users)
                 with found_by_name(found.addresses(), variables) as way:
                     Drill(
                         found,
@@ -208,7 +211,7 @@ def drill_command(
 
 def _show(outcomes: Sequence[Outcome], seed: int, *, as_json: bool) -> None:
     if as_json:
-        click.echo(json.dumps(report.as_data(outcomes, seed), indent=1, ensure_ascii=False))
+        click.echo(json.dumps(report.as_data(outcomes, seed), indent=1, ensure_ascii=json_needs_ascii()))
     else:
         report.show(outcomes, context.console())
         click.echo(f"\nTo repeat this drill: --seed {seed}")
@@ -222,10 +225,10 @@ def _new(
 
 
 @contextmanager
-def _known(name: str) -> Iterator[ProgramCluster]:
+def _known(name: str, environ: Mapping[str, str]) -> Iterator[ProgramCluster]:
     home = context.home()
     context.info(home)
-    yield known_cluster(home, name, os.environ)
+    yield known_cluster(home, name, environ)
 
 
 def _left_out(cluster: ProgramCluster, only: Sequence[str]) -> dict[str, str]:

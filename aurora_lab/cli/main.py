@@ -12,8 +12,10 @@ from typing import Any, NoReturn
 import click
 
 from aurora_lab.cli import small_install, typed
+from aurora_lab.cli.encoding import never_fail_to_print
 from aurora_lab.cli.failure import CommandError, interruptible, keep_traceback, sentence_for
 from aurora_lab.cli.options import home_option
+from aurora_lab.runtime.environment import isolated
 
 COMMANDS = {
     "open": (
@@ -86,6 +88,9 @@ COMMANDS = {
 }
 """Name, module in this folder, and one line of help. A module is imported when its command is used."""
 
+ISOLATED = frozenset({"bench", "bill", "build", "grade", "points", "torture"})
+"""Commands that call a region from their own process, and start no program of the user's."""
+
 COMPLETION = "_AURORA_LAB_COMPLETE"
 """Set by a shell that asks how to complete a line."""
 
@@ -133,6 +138,7 @@ class AuroraLab(click.Group):
         **extra: Any,
     ) -> Any:
         """Like click's, but prints one sentence for a failure, with exit code 1 unless the failure has another."""
+        never_fail_to_print()
         if prog_name is None:  # looked up now: a command may change the environment that it is read from
             prog_name = typed.NAME if COMPLETION in os.environ else typed.program(os.environ, sys.argv[0])
         run: Callable[..., Any] = partial(
@@ -223,6 +229,9 @@ def main() -> None:
     Without a command, aurora-lab starts the region and opens the lessons in JupyterLab. `aurora-lab open --help`
     says how to choose a port, a folder or no browser.
     """
+    context = click.get_current_context()
+    if context.invoked_subcommand in ISOLATED:
+        context.with_resource(isolated())
 
 
 if __name__ == "__main__":

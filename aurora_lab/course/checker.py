@@ -29,6 +29,7 @@ from aurora_lab.course.exercises import Evidence, Exercise, Lesson, Mistake, Pas
 from aurora_lab.course.places import CourseError, find_places
 from aurora_lab.course.region_view import RegionGoneError, RegionView, SqlError
 from aurora_lab.region.home import Home, default_home
+from aurora_lab.runtime.environment import PYTHON, internal
 from aurora_lab.runtime.patience import Patience, crowd
 
 SECONDS = 60.0
@@ -185,7 +186,8 @@ class Checker:
             log.parent.mkdir(parents=True, exist_ok=True)
             with log.open("a") as errors:
                 self._process = subprocess.Popen(
-                    [sys.executable, "-m", "aurora_lab.course.checker", str(self.home.folder)],
+                    [*PYTHON, "-m", "aurora_lab.course.checker", str(self.home.folder)],
+                    env=internal(os.environ),
                     stdin=subprocess.PIPE,
                     stdout=subprocess.PIPE,
                     stderr=errors,

@@ -39,10 +39,6 @@ from aurora_lab.view.live_map import LiveMap, LiveMaps
 if TYPE_CHECKING:
     from aurora_lab.view.bill_picture import ClusterBill
 
-
-if TYPE_CHECKING:
-    from aurora_lab.view.bill_picture import ClusterBill
-
 RAISE_VARIABLE = "AURORA_LAB_CHECKS"
 """If it's `raise`, failed checks raise an exception, for tools that notice nothing else, such as nbgrader."""
 Shown = Callable[..., Any]
@@ -50,6 +46,10 @@ Shown = Callable[..., Any]
 
 class CheckFailedError(Exception):
     """A check failed, and a tool needs an exception."""
+
+    def _render_traceback_(self) -> list[str]:
+        """IPython shows only the card."""
+        return [f"{type(self).__name__}:{self}"]
 
 
 def _card_instead_of_error(method: Shown) -> Shown:
@@ -397,7 +397,7 @@ def connect() -> Lab:
     try:
         enter_region(home, os.environ)
     except RegionError as error:
-        say(error)
+        say(f"{error} Then restart the kernel.")
     checker = Checker(home)
     try:
         checker.warm()

@@ -14,6 +14,9 @@ from typing import Any
 VARIABLE = "AURORA_LAB_COURSE"
 """Names another folder that holds `lessons`, `checks` and `solutions` (tests use it)."""
 
+WORKSPACE = "AURORA_LAB_WORKSPACE"
+"""Names the learner's folder of notebooks."""
+
 SHARED = "looks.py"
 """What exercises share: those of all lessons in `checks/`, those of one lesson in its folder there."""
 

@@ -16,11 +16,12 @@ from pathlib import Path
 from queue import Empty
 from typing import Any
 
-from jupyter_client.manager import start_new_kernel
+from nbval.kernel import CURRENT_ENV_KERNEL_NAME, start_new_kernel  # type: ignore[import-untyped]
 
 from aurora_lab.course import notebooks
 from aurora_lab.course.notebooks import Notebook
 from aurora_lab.course.source import GIVEN, REAL_AWS, ROLES
+from aurora_lab.runtime.environment import for_jupyter
 from aurora_lab.runtime.patience import Patience
 from aurora_lab.view.live_map import VARIABLE
 
@@ -137,11 +138,15 @@ class Runner:
         if self._kernel is not None and self._kernel.is_alive():
             return
         self.close()
+        # Without the user's own startup files.
+        ipython = Path(self._environment.get("AURORA_LAB_HOME", self._folder), "course", "ipython")
+        ipython.mkdir(parents=True, exist_ok=True)
         self._kernel, self._client = start_new_kernel(
-            kernel_name="python3",
+            # The user's own `python3` may be the kernel of another environment.
+            kernel_name=CURRENT_ENV_KERNEL_NAME,
             cwd=str(self._folder),
             # Its maps are lines on a terminal.
-            env={**self._environment, VARIABLE: "still"},
+            env={**for_jupyter(self._environment), "IPYTHONDIR": str(ipython), VARIABLE: "still"},
             # Cells' outputs come as messages; the rest is about the kernel itself.
             stdout=subprocess.DEVNULL,
             stderr=subprocess.DEVNULL,

@@ -21,7 +21,15 @@ from aurora_lab.course.exercises import Prediction, load_lesson
 from aurora_lab.course.night.incidents import LESSONS
 from aurora_lab.course.night.record import Night, lately
 from aurora_lab.course.notebooks import mark, read
-from aurora_lab.course.places import HOME_PAGE, CourseError, Entry, Places, find_places, read_catalog
+from aurora_lab.course.places import (
+    HOME_PAGE,
+    WORKSPACE,
+    CourseError,
+    Entry,
+    Places,
+    find_places,
+    read_catalog,
+)
 from aurora_lab.course.progress import (
     SLIPPED,
     Progress,
@@ -177,7 +185,6 @@ def invitation(count: int) -> str:
 # and each night.
 
 QUESTIONS = "Questions.ipynb"
-WORKSPACE = "AURORA_LAB_WORKSPACE"
 EXERCISE_HEADING = re.compile(r"^### (\d\d\.\d+) (.+)$", re.MULTILINE)
 ASK = "from aurora_lab import lab\n\nlab.review()"
 

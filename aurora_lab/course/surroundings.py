@@ -7,13 +7,16 @@ import sys
 from collections.abc import MutableMapping
 from pathlib import Path
 
+from aurora_lab.course.kernel_environment import apply, disconnect_from_account
 from aurora_lab.programs.local_names import answer_names
 from aurora_lab.region.home import Home, RegionInfo
 from aurora_lab.region.outside import client
 from aurora_lab.region.outside.client import Age
-from aurora_lab.region.outside.environment import enter, lead_aws_cli
+from aurora_lab.region.outside.environment import enter
+from aurora_lab.region.outside.launchers import lead_aws_cli
 from aurora_lab.runtime.base import RuntimeUnavailableError
 from aurora_lab.runtime.binaries import client_bin
+from aurora_lab.runtime.environment import Audience
 
 IN_USE = (
     "The region still runs with an earlier aurora-lab, since clients are connected to it: new lessons may fail. "
@@ -29,6 +32,8 @@ def enter_region(home: Home, environ: MutableMapping[str, str]) -> RegionInfo:
 
     If `environ` is this process's own, Python can resolve the region's endpoints from then on.
     """
+    # Before anything can fail or be interrupted: the cells that follow must not find the user's own account.
+    disconnect_from_account(environ)
     found = client.find(home)
     if found is None:
         info = client.start(home, progress=lambda step: say(f"{step} ..."))
@@ -42,10 +47,7 @@ def enter_region(home: Home, environ: MutableMapping[str, str]) -> RegionInfo:
     if any(environ.get(name) != value for name, value in home.environment(info).items()):
         # A kernel never changes back, so the learner's own keys aren't kept in it.
         lead_aws_cli(home, info, environ)
-        change = enter(home, info, tools_folder(), environ, remember=False)
-        for name in change.unset:
-            environ.pop(name, None)
-        environ.update(change.values)
+        apply(enter(home, info, tools_folder(), environ, remember=False, audience=Audience.NOTEBOOK), environ)
     if environ is os.environ:
         answer_names(home)
     return info

@@ -19,7 +19,7 @@ from aurora_lab.region.outside.client import RegionError, endpoint_addresses
 
 def install(folder: Path, program: Path) -> None:
     """Write a launcher of the same name for `program` into a folder."""
-    command = shlex.join([sys.executable, "-m", __name__, str(program)])
+    command = shlex.join([sys.executable, "-P", "-m", __name__, str(program)])
     (folder / program.name).write_text(f'#!/bin/sh\nexec {command} "$@"\n', encoding="utf-8")
     (folder / program.name).chmod(0o755)
 

@@ -1,6 +1,6 @@
 """Runs `mysql` or `mysqldump` so that it finds the region's endpoints by name: `python -m … PROGRAM ARGUMENTS`.
 
-`region/outside/environment.py` writes launchers for lab shells.
+`region/outside/launchers.py` writes launchers for lab shells.
 
 MySQL's programs have the system look up a name, and take no address for it, as psql does.
 """
@@ -20,11 +20,17 @@ from aurora_lab.region.home import Home, default_home
 from aurora_lab.region.outside import client
 from aurora_lab.region.outside.client import endpoint_addresses
 from aurora_lab.runtime.base import RuntimeUnavailableError
+from aurora_lab.runtime.environment import NO_DOTFILES
 from aurora_lab.runtime.mysql.binaries import binaries_of, default_version
+
+OPTION_FILES = ("--no-defaults", "--defaults-", "--login-path")
+"""Options with which a command chooses its option files itself."""
 
 
 def run(home: Home, program: str, arguments: Sequence[str], environment: Mapping[str, str]) -> int:
     """Run `mysql` or `mysqldump`, and return its exit code. Raises RuntimeUnavailableError if this machine has none."""
+    if NO_DOTFILES in environment and not any(word.startswith(OPTION_FILES) for word in arguments):
+        arguments = ["--no-defaults", *arguments]
     command = [_path(home, program, environment), *arguments]
     try:
         addresses = endpoint_addresses(home)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Mapping
 from pathlib import Path
 from types import MappingProxyType
@@ -14,6 +13,7 @@ from aurora_lab.programs.own_region import info_of
 from aurora_lab.region.home import Home
 from aurora_lab.region.outside.environment import NODE_CA, enter
 from aurora_lab.runtime.binaries import client_bin
+from aurora_lab.runtime.environment import Audience
 
 FOR_PEOPLE = (
     ("DATABASE_URL", "the writer endpoint, with user, password and database"),
@@ -32,8 +32,6 @@ OF_CLIENTS = {
     POSTGRESQL: ("PGHOST", "PGPORT", *LOGIN_VARIABLES[POSTGRESQL]),
     MYSQL: ("MYSQL_HOST", "MYSQL_TCP_PORT", *LOGIN_VARIABLES[MYSQL]),
 }
-ENVIRONMENTS = ("VIRTUAL_ENV", "CONDA_PREFIX")
-"""They name the environment that somebody has activated."""
 
 
 def url_of(login: Login, door: Door, engine: str = POSTGRESQL, **options: str) -> str:
@@ -55,7 +53,9 @@ def _trusted_by_node(home: Home, environ: Mapping[str, str]) -> Path:
 def environment(cluster: ProgramCluster, environ: Mapping[str, str]) -> dict[str, str]:
     """`environ`, changed so that a program in it finds the cluster, and nothing on real AWS."""
     home, login, port = cluster.home, cluster.login, cluster.port
-    found = enter(home, info_of(home), client_bin(), environ, remember=False).apply(environ)
+    found = enter(
+        home, info_of(home), client_bin(), environ, remember=False, audience=Audience.PROGRAM
+    ).apply(environ)
     # The names lead there by themselves. The address would lead the program's other connections there, too.
     found.pop("PGHOSTADDR", None)
     doors = (cluster.endpoint, port), (cluster.reader_endpoint, port)
@@ -68,12 +68,8 @@ def environment(cluster: ProgramCluster, environ: Mapping[str, str]) -> dict[str
         found["DATABASE_URL"], found["DATABASE_READER_URL"] = (
             url_of(login, door, sslmode="verify-full") for door in doors
         )
-    # The program's `python` is that of its own project, wherever the lab is installed.
-    own = [str(Path(environ[name], "bin")) for name in ENVIRONMENTS if environ.get(name)]
-    first, rest = found["PATH"].split(os.pathsep, 1)
     return {
         **found,
-        "PATH": os.pathsep.join([first, *own[:1], rest]),
         NODE_CA: str(_trusted_by_node(home, environ)),
         **({"DB_SECRET_ARN": login.secret} if login.secret else {}),
         "DB_CLUSTER_IDENTIFIER": cluster.name,

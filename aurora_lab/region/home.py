@@ -126,7 +126,7 @@ class Home:
 
     @property
     def programs(self) -> Path:
-        """The folder that is first on the PATH of lab shells; see `outside/environment.py`."""
+        """The folder that is first on the PATH of lab shells; see `outside/launchers.py`."""
         return self.folder / "programs"
 
     @property

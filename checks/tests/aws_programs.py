@@ -8,14 +8,14 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.region.outside import environment
+from aurora_lab.region.outside import launchers
 from aurora_lab.runtime import building, conda_forge
 from aurora_lab.runtime.base import RuntimeUnavailableError
 
 
 def version_2(folder: Path) -> str:
     """This machine's version 2, or conda-forge's, which is fetched into a folder. Else it skips the test."""
-    if found := environment.find_aws_cli(os.environ):
+    if found := launchers.find_aws_cli(os.environ):
         return found
     library, tree = folder / "library", folder / "tree"
     try:

@@ -5,13 +5,13 @@ each gets a region of its own, which is gone afterwards.
 """
 
 import atexit
-import os
 from contextlib import ExitStack
 
 from nbgrader.preprocessors import Execute
 
 from aurora_lab.course.grading.forked import sharing
 from aurora_lab.course.grading.fresh_region import fresh_region
+from aurora_lab.runtime.environment import using
 
 c = get_config()  # noqa: F821 - nbgrader's
 at_the_end = ExitStack()
@@ -27,14 +27,11 @@ class ExecuteInFreshRegion(Execute):
         """Lead the kernel there by its environment, which is this process's."""
         if self.shared is None:
             ExecuteInFreshRegion.shared = at_the_end.enter_context(sharing("auto"))
-        before = dict(os.environ)
-        with fresh_region(scale=100, shared=self.shared) as region:  # lab seconds in a second: nobody watches
-            os.environ.update(region.environment(), AURORA_LAB_CHECKS="raise")
-            try:
-                return super().preprocess(*arguments, **named)
-            finally:
-                os.environ.clear()
-                os.environ.update(before)
+        with (
+            fresh_region(scale=100, shared=self.shared) as region,  # lab seconds in a second: nobody watches
+            using({**region.environment(), "AURORA_LAB_CHECKS": "raise"}),
+        ):
+            return super().preprocess(*arguments, **named)
 
 
 c.Autograde.autograde_preprocessors = [

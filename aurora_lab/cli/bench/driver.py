@@ -36,7 +36,7 @@ def _one_gap(cluster: ProgramCluster, how: str) -> float:
     writer = cluster.roles()[0]
     options = way_to(cluster.home, cluster.endpoint, USER, PASSWORD)
     process = subprocess.Popen(
-        [sys.executable, "-m", __name__, json.dumps(options)],
+        [sys.executable, "-P", "-m", __name__, json.dumps(options)],
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         stderr=subprocess.DEVNULL,

@@ -25,6 +25,7 @@ from aurora_lab.programs.own_region import aws, info_of
 from aurora_lab.region.home import Home
 from aurora_lab.region.outside import client
 from aurora_lab.runtime import processes
+from aurora_lab.runtime.environment import for_jupyter
 from aurora_lab.runtime.patience import until
 
 USER, PASSWORD = "bench", "bench-mark-1"
@@ -172,8 +173,7 @@ class Bench:
         assert info is not None
         manager = KernelManager(kernel_name="python3")
         # ipykernel warns on stderr that a kernel on loopback is not encrypted.
-        plain = {name: value for name, value in os.environ.items() if not name.startswith(("PG", "AWS_"))}
-        environment = {**plain, **self.home.environment(info)}
+        environment = {**for_jupyter(os.environ), **self.home.environment(info)}
         manager.start_kernel(env=environment, stderr=subprocess.DEVNULL)
         kernel = manager.blocking_client()
         kernel.start_channels()

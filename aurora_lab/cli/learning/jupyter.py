@@ -161,15 +161,6 @@ class Session:
         return f"{url.rstrip('/')}{_page(notebook)}?token={self.token()}"
 
 
-def clean(environ: Mapping[str, str]) -> dict[str, str]:
-    """`environ` without another Jupyter's variables, which could move our files or let others in."""
-    return {
-        name: value
-        for name, value in environ.items()
-        if not name.startswith(("JUPYTER_", "JUPYTERLAB_", "JPY_", "IPYTHON"))
-    }
-
-
 def load() -> Any:
     """JupyterLab's application class; the import takes a second or two."""
     from aurora_lab.course import light_schema  # noqa: F401, PLC0415 - 2 s, half of the start

@@ -21,6 +21,7 @@ from aurora_lab.course.places import HOME_PAGE, Places, find_places, first_open,
 from aurora_lab.course.progress import Progress
 from aurora_lab.region.home import Home
 from aurora_lab.runtime.disk import FULL
+from aurora_lab.runtime.environment import for_jupyter, replace
 
 EXERCISE = r"\d\d?\.\d+"
 END = "JupyterLab has ended. The region goes on; stop it with `aurora-lab stop`."
@@ -149,7 +150,7 @@ def enter_session(home: Home, workspace: Path) -> jupyter.Session:
     """Make a JupyterLab session for a workspace, and set its variables in this process's environment."""
     session = jupyter.Session(home.folder / "jupyter", workspace, find_proxy(os.environ))
     own = {**session.environment(), "AURORA_LAB_WORKSPACE": str(workspace)}
-    context.replace_environment({**jupyter.clean(os.environ), **own})
+    replace(os.environ, {**for_jupyter(os.environ), **own})
     return session
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shlex
 import subprocess
 import sys
@@ -24,8 +25,10 @@ from aurora_lab.region.engines.known import engine_of
 from aurora_lab.region.home import Home, RegionInfo
 from aurora_lab.region.outside import client
 from aurora_lab.region.outside.client import endpoint_addresses
-from aurora_lab.region.outside.environment import Change, enter, lead_aws_cli, leave
+from aurora_lab.region.outside.environment import Change, enter, leave
+from aurora_lab.region.outside.launchers import lead_aws_cli
 from aurora_lab.runtime.base import RuntimeUnavailableError
+from aurora_lab.runtime.environment import NO_DOTFILES, isolated
 
 # Environment changes in each shell's syntax, quoted so that no value can run as a command.
 
@@ -191,7 +194,8 @@ def psql_command(
         raise CommandError("psql was not found. `aurora-lab doctor` says what to do.")
     environment = enter(home, found, tools, os.environ).apply(os.environ)
     if described in (state.get("dsql") or []) and username == described["master_username"]:
-        environment["PGPASSWORD"] = new_token(host, found.region)
+        with isolated():
+            environment["PGPASSWORD"] = new_token(host, found.region)
     words = ["-h", host, "-p", str(described["port"]), "-U", username, "-d", dbname, *ctx.meta[WORDS]]
     _run([str(tools / "psql"), *words], environment)
 
@@ -294,7 +298,7 @@ def mysql_command(
         user or str(found["master_username"]),
     ]
     words += ["--ssl-mode=VERIFY_IDENTITY", f"--ssl-ca={home.ca_file}"]
-    if "MYSQL_PWD" not in os.environ and not Path("~/.my.cnf").expanduser().exists():
+    if "MYSQL_PWD" not in os.environ and not _option_file_has_password():
         words.append("-p")
     if name := database or found.get("database"):
         words.append(f"--database={name}")
@@ -302,6 +306,14 @@ def mysql_command(
         sys.exit(mysql_client.run(home, "mysql", [*words, *ctx.meta[WORDS]], os.environ))
     except RuntimeUnavailableError as error:
         raise CommandError(str(error)) from error
+
+
+def _option_file_has_password() -> bool:
+    try:
+        options = Path("~/.my.cnf").expanduser().read_bytes()
+    except (OSError, RuntimeError):
+        return False
+    return NO_DOTFILES not in os.environ and bool(re.search(rb"(?m)^\s*(password\b|!include)", options))
 
 
 # `hosts`: the endpoints' names for drivers that are not libpq.

@@ -13,7 +13,7 @@ from aurora_lab.cli.options import home_option, one_region_option, region_option
 from aurora_lab.cli.region.connect import USE, ancestors, detect
 from aurora_lab.cli.typed import say
 from aurora_lab.region.outside import client
-from aurora_lab.region.outside.environment import lead_aws_cli
+from aurora_lab.region.outside.launchers import lead_aws_cli
 from aurora_lab.region.state.clock import timestamp
 
 

@@ -30,10 +30,11 @@ from aurora_lab.cli.options import home_option
 from aurora_lab.cli.typed import as_typed
 from aurora_lab.course.surroundings import tools_folder
 from aurora_lab.region.home import Home
-from aurora_lab.region.outside import client, environment
-from aurora_lab.region.outside.environment import ELSEWHERE, PROXIES, inside, program_folders
+from aurora_lab.region.outside import client, launchers
+from aurora_lab.region.outside.environment import inside, program_folders
 from aurora_lab.runtime.base import RuntimeUnavailableError
 from aurora_lab.runtime.binaries import find_binaries
+from aurora_lab.runtime.environment import PROXIES, Audience, is_dropped
 
 # The checks of `doctor`: each looks at one thing, changes nothing, and says what to do.
 
@@ -118,13 +119,13 @@ def check_jupyterlab() -> Finding:
 
 def check_aws(environ: Mapping[str, str]) -> Finding:
     """Which `aws` lab shells have, and whether it obeys the region's endpoint."""
-    own = environment.find_aws_cli(environ)
+    own = launchers.find_aws_cli(environ)
     lab = shutil.which("aws", path=os.pathsep.join(program_folders(None)))
     typed = shutil.which("aws", path=environ.get("PATH", ""))
     used = own or lab or typed
     if used is None:
         return _note("not found", "Install it with `pip install 'awscli>=1.46'`, or use boto3.")
-    known = environment.version(used)
+    known = launchers.version(used)
     if not known:
         return _note(
             f"{used} did not say its version",
@@ -246,7 +247,7 @@ def check_environment(environ: Mapping[str, str]) -> Finding:
     names = sorted(
         name
         for name in environ
-        if name in {*ELSEWHERE, *PROXIES} or name.startswith(("AWS_ENDPOINT_URL", "AWS_ACC"))
+        if is_dropped(name, Audience.SHELL) or name in (*PROXIES, "AWS_ENDPOINT_URL", "AWS_ACCESS_KEY_ID")
     )
     others = f"; {', '.join(names)} may lead elsewhere" if names else ""
     return _note(f"it does not lead to the region{others}", 'To lead it there: eval "$(aurora-lab env)"')
@@ -277,7 +278,7 @@ def _containers_instead(home: Home) -> str:
 
 
 def _obeys(known: tuple[int, ...]) -> bool:
-    return known >= (environment.SINCE if known[:1] == (2,) else AWS_CLI)
+    return known >= (launchers.SINCE if known[:1] == (2,) else AWS_CLI)
 
 
 def _run(*command: str) -> str:

@@ -171,7 +171,7 @@ def _bring_all(folder: Path, names: list[str], goal: str, *, yes: bool) -> None:
     def bring(name: str) -> tuple[str, str]:
         home = folder / name
         done = subprocess.run(
-            [sys.executable, "-m", "aurora_lab.cli", "checkpoint", goal, "--yes"],
+            [sys.executable, "-P", "-m", "aurora_lab.cli", "checkpoint", goal, "--yes"],
             env={**environment, "HOME": str(home), "AURORA_LAB_HOME": str(home / "region")},
             capture_output=True,
             text=True,

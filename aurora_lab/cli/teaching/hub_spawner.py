@@ -79,7 +79,7 @@ class ForkingSpawner(SimpleLocalProcessSpawner):  # type: ignore[misc]
 
     async def _as_program(self) -> tuple[str, int]:
         arguments = self.cmd
-        self.cmd = [sys.executable, "-m", "aurora_lab.cli", *arguments]
+        self.cmd = [sys.executable, "-P", "-m", "aurora_lab.cli", *arguments]
         try:
             address: tuple[str, int] = await super().start()
         finally:

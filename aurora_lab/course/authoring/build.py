@@ -24,8 +24,10 @@ from aurora_lab.course import light_schema  # noqa: F401 - before what imports j
 
 # isort: split
 
+from jupyter_client.manager import AsyncKernelManager
 from nbclient import NotebookClient
 from nbclient.exceptions import CellExecutionError
+from nbval.kernel import CURRENT_ENV_KERNEL_NAME, NbvalKernelspecManager  # type: ignore[import-untyped]
 
 from aurora_lab.course import notebooks
 from aurora_lab.course.authoring.lint import lint
@@ -72,6 +74,10 @@ def execute(notebook: Any, environment: Mapping[str, str], folder: Path) -> None
     """Run a notebook with the environment of a region and keep its outputs. Raises CourseError."""
     client = NotebookClient(
         notebook, timeout=CELL_SECONDS, kernel_name="python3", resources={"metadata": {"path": str(folder)}}
+    )
+    # The user's own `python3` may be the kernel of another environment.
+    client.km = AsyncKernelManager(
+        kernel_name=CURRENT_ENV_KERNEL_NAME, kernel_spec_manager=NbvalKernelspecManager()
     )
     client.record_timing = False
     client.store_widget_state = False

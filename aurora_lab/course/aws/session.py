@@ -22,7 +22,7 @@ from botocore.credentials import RefreshableCredentials
 from botocore.exceptions import BotoCoreError, ClientError
 
 from aurora_lab.region.home import DUMMY_KEY, DUMMY_SECRET, RegionInfo
-from aurora_lab.region.outside import environment
+from aurora_lab.region.outside import launchers
 from aurora_lab.region.outside.environment import inside
 
 REGION = "us-east-1"
@@ -187,7 +187,7 @@ def _no_keys(error: BotoCoreError, said: str) -> str:
 
 def _sign_in(command: str) -> str:
     """How to sign in again: the lab's own AWS CLI is version 1, which can't."""
-    if program := environment.find_aws_cli(os.environ):
+    if program := launchers.find_aws_cli(os.environ):
         return f"sign in again with `{program} {command}`, in a shell of your own"
     return (
         "sign in again, in a shell of your own, with version 2 of the AWS CLI (the lab comes with version 1)"

@@ -26,10 +26,11 @@ from aurora_lab.region.home import DEFAULT_REGION
 from aurora_lab.region.outside import client
 from aurora_lab.runtime import owned
 from aurora_lab.runtime.base import RuntimeUnavailableError, ServerStartError, ToolError
+from aurora_lab.runtime.environment import PYTHON, UTF8_LOCALE, isolated
 from aurora_lab.runtime.patience import Patience, wait_until
 from aurora_lab.runtime.select import choose
 
-PASSED_ON = ("LANG", "LC_ALL", "LC_CTYPE", "TZ")
+PASSED_ON = ("TZ",)
 """Variables that Python reads when it starts, so children can't get them later."""
 REGION_BYTES = 2 << 30
 """The limit for a graded region's data in memory. Lesson 09, which loads a table several times, needs half of it while
@@ -234,18 +235,15 @@ def sharing(runtime: str, *modules: str) -> Iterator[Shared]:
 
 def make_template(folder: Path, runtime: str) -> Path | None:
     """Make the cluster template in `folder`; None if that isn't possible."""
-    # The user's own settings would lead psql to another server.
-    own = {name: os.environ.pop(name) for name in list(os.environ) if name.startswith("PG")}
     try:
         found, _ = choose(runtime, folder)
         try:
-            Template(found, folder).ensure()
+            with isolated():
+                Template(found, folder).ensure()
         finally:
             found.close()
     except (RuntimeUnavailableError, ToolError, ServerStartError, ClusterError, OSError):
         return None  # each region finds out for itself, and says why
-    finally:
-        os.environ.update(own)
     return folder
 
 
@@ -264,7 +262,7 @@ def fork_server(
     path = folder / "socket"
     with (folder / "log").open("wb") as log:
         process = subprocess.Popen(
-            [sys.executable, "-P", "-m", "aurora_lab.course.grading.forkserver", str(path), *modules],
+            [*PYTHON, "-m", "aurora_lab.course.grading.forkserver", str(path), *modules],
             stdin=subprocess.PIPE,
             stdout=subprocess.DEVNULL,
             stderr=log,
@@ -273,6 +271,7 @@ def fork_server(
             env={
                 "MALLOC_ARENA_MAX": "2",
                 "HOME": str(folder),
+                "LANG": UTF8_LOCALE,
                 **{name: os.environ[name] for name in PASSED_ON if name in os.environ},
                 **(environment or {}),
             },
@@ -305,7 +304,7 @@ def compile_packages() -> None:
     # Not by `compileall` in this process: the pool that it makes would outlive it if it's killed.
     compiling = [
         subprocess.Popen(
-            [sys.executable, "-m", "compileall", "-qq", str(folder)],
+            [*PYTHON, "-m", "compileall", "-qq", str(folder)],
             stdin=subprocess.DEVNULL,
             preexec_fn=owned.end_with_this_thread(),  # noqa: PLW1509 - one call of the C library, found before
         )
@@ -323,7 +322,7 @@ def compile_packages() -> None:
         # A slower machine compiles it in each kernel, as before.
         with contextlib.suppress(subprocess.TimeoutExpired):
             subprocess.run(
-                [sys.executable, "-P", "-c", f"import {PLOTS}.pyplot"],
+                [*PYTHON, "-c", f"import {PLOTS}.pyplot"],
                 env=environment,
                 capture_output=True,
                 timeout=IMPORT_SECONDS,

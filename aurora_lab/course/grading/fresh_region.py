@@ -12,12 +12,15 @@ from pathlib import Path
 from typing import IO
 
 from aurora_lab.course.grading.forked import ALONE, Shared
+from aurora_lab.course.places import WORKSPACE
 from aurora_lab.course.surroundings import tools_folder
 from aurora_lab.region.home import Home, RegionInfo
 from aurora_lab.region.outside import client
 from aurora_lab.region.outside.environment import enter
+from aurora_lab.region.outside.launchers import lead_aws_cli
 from aurora_lab.region.state.clock import DEFAULT_SCALE
 from aurora_lab.runtime import owned, postgis
+from aurora_lab.runtime.environment import Audience, for_jupyter, internal
 from aurora_lab.view.live_map import VARIABLE
 
 GRADING_SCALE = 100.0
@@ -36,9 +39,15 @@ class FreshRegion:
 
     def environment(self) -> dict[str, str]:
         """This process's environment, changed for a kernel that works in this region."""
-        inside = enter(self.home, self.info, tools_folder(), os.environ, remember=False).apply(os.environ)
+        outside = for_jupyter(internal(os.environ))
+        # The learner's own home page must not show what was solved here.
+        outside.pop(WORKSPACE, None)
+        lead_aws_cli(self.home, self.info, outside)
+        change = enter(
+            self.home, self.info, tools_folder(), outside, remember=False, audience=Audience.NOTEBOOK
+        )
         # A learner's own start-up files must not decide what a lesson does.
-        return {**inside, "IPYTHONDIR": str(self.workspace / ".ipython"), VARIABLE: "still"}
+        return {**change.apply(outside), "IPYTHONDIR": str(self.workspace / ".ipython"), VARIABLE: "still"}
 
 
 @contextmanager

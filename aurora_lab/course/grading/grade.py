@@ -8,7 +8,6 @@ import re
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import threading
 from collections.abc import Mapping, Sequence
@@ -23,6 +22,7 @@ from aurora_lab.course.notebooks import LARGEST_BYTES
 from aurora_lab.region.home import Home
 from aurora_lab.region.outside import client
 from aurora_lab.runtime import owned
+from aurora_lab.runtime.environment import PYTHON, internal
 from aurora_lab.runtime.patience import Patience
 
 SECONDS = 900.0
@@ -210,7 +210,7 @@ class _Started:
         self, arguments: Sequence[str], folder: Path, environment: Mapping[str, str], output: int
     ) -> None:
         self._process = subprocess.Popen(
-            [sys.executable, "-m", "pytest", *arguments],
+            [*PYTHON, "-m", "pytest", *arguments],
             cwd=folder,
             env={**environment, **owned.environment()},
             stdin=subprocess.DEVNULL,
@@ -248,7 +248,9 @@ def run(arguments: Sequence[str], folder: Path, seconds: float, server: Path | N
     whole += ["-c", os.devnull, f"--rootdir={folder}", f"--confcutdir={folder}", "-v", "--tb=short"]
     # The fork server has imported the plugins: there is no assertion of theirs to rewrite.
     whole += ["-W", "ignore::pytest.PytestAssertRewriteWarning", *arguments]
-    environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
+    environment = {
+        name: value for name, value in internal(os.environ).items() if not name.startswith("PYTEST_")
+    }
     environment |= {"TMPDIR": str(folder), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     # Named with -p, pytest would look for each among all that is installed.
     environment["PYTEST_PLUGINS"] = ",".join(PLUGINS)

@@ -36,11 +36,12 @@ from aurora_lab.course.surroundings import tools_folder
 from aurora_lab.endpoints.addresses import EVERYWHERE
 from aurora_lab.programs import by_address
 from aurora_lab.region.home import Home
-from aurora_lab.region.outside import environment
+from aurora_lab.region.outside import launchers
 from aurora_lab.region.outside.client import RegionError, endpoint_doors
 from aurora_lab.region.outside.environment import enter
 from aurora_lab.runtime import owned
 from aurora_lab.runtime.base import RuntimeUnavailableError
+from aurora_lab.runtime.environment import Audience
 from aurora_lab.runtime.mysql.binaries import binaries_of, default_version
 from aurora_lab.runtime.ports import is_free
 from aurora_lab.view.live_map import VARIABLE
@@ -63,7 +64,7 @@ class Guest:
                 f"Lesson {lesson.id} needs port {MYSQL_PORT} of {region.info.address}, which another program has. "
                 "Stop that program while you grade."
             )
-        needed = environment.PROGRAMS if lesson.mysql else ()
+        needed = launchers.PROGRAMS if lesson.mysql else ()
         self._mysql = [binaries_of(default_version()).path(name) for name in needed]
         """MySQL's client programs, if the lesson needs them."""
         self.region = region
@@ -92,8 +93,8 @@ class Guest:
         folder.mkdir(exist_ok=True, mode=0o700)
         connection = write_connection(folder)
         (folder / "bin").mkdir()
-        if own := environment.find_aws_cli({"PATH": SYSTEM_PATH}):
-            environment.write(folder / "bin" / "aws", own)
+        if own := launchers.find_aws_cli({"PATH": SYSTEM_PATH}):
+            launchers.write(folder / "bin" / "aws", own)
         else:
             aws_server.install(folder / "bin", folder / "aws", Path(sysconfig.get_path("scripts")) / "aws")
         for program in self._mysql:
@@ -163,10 +164,12 @@ class Guest:
         return []
 
     def _environment(self, programs: Path) -> dict[str, str]:
-        """The kernel's environment, with only the language from the grader's own."""
+        """The kernel's environment, with only the time zone from the grader's own."""
         plain = {name: os.environ[name] for name in PASSED_ON if name in os.environ}
         plain |= {"PATH": SYSTEM_PATH, "HOME": str(self.work), "USER": "learner", "LOGNAME": "learner"}
-        inside = enter(self.home, self.region.info, tools_folder(), plain, remember=False).apply(plain)
+        inside = enter(self.home, self.region.info, tools_folder(), plain, audience=Audience.NOTEBOOK).apply(
+            plain
+        )
         inside["PATH"] = f"{programs}{os.pathsep}{inside['PATH']}"
         return {
             **inside,

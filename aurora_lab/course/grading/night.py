@@ -9,11 +9,12 @@ from __future__ import annotations
 import logging
 import os
 import time
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 
 from aurora_lab.course.grading.notebook import GradedNotebook
+from aurora_lab.runtime.environment import using
 
 # isort: split
 
@@ -88,8 +89,7 @@ class GradedNight(GradedNotebook):
         self._incident = ExitStack()
 
     def _open_shop(self) -> None:
-        self._place.callback(_replace_environment, dict(os.environ))
-        os.environ.update(self.region.environment())
+        self._place.enter_context(using(self.region.environment()))
         cluster = new_cluster(self.region.home)
         os.environ.update(PGPASSWORD=cluster.login.password, PGDATABASE=DATABASE)
         self.shop = Shop(cluster, self.seed)
@@ -206,9 +206,3 @@ def _is_answered(block: Block) -> bool:
         line.strip() and not line.strip().startswith("#") for text in sources for line in text.split("\n")
     )
     return code or any(map(named, sources))
-
-
-def _replace_environment(before: Mapping[str, str]) -> None:
-    for name in set(os.environ) - set(before):
-        del os.environ[name]
-    os.environ.update(before)

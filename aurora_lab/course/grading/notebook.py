@@ -51,6 +51,7 @@ from aurora_lab.course.own_words import key_in, own_words, write_own
 from aurora_lab.course.places import CourseError, Places, find_places
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.course.source import LEARNERS
+from aurora_lab.runtime.environment import isolated
 from aurora_lab.runtime.patience import Patience
 
 IDLE_SECONDS = 5
@@ -187,6 +188,8 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
         if self.trouble:
             return
         options = self.config.option
+        # With `pytest --grade`, the checks run in the user's own pytest.
+        self._open.enter_context(isolated())
         # nbval reads it when it runs a cell.
         self._open.callback(setattr, options, "nbval_cell_timeout", options.nbval_cell_timeout)
         longest = max(options.nbval_cell_timeout, self.lesson.cell_seconds)

@@ -38,6 +38,7 @@ from aurora_lab.course.grading.confinement import (
 )
 from aurora_lab.course.grading.forked import ALONE, Shared
 from aurora_lab.runtime.base import RuntimeUnavailableError
+from aurora_lab.runtime.environment import PYTHON
 
 LEVELS = ("container", "user", "limits")
 END_SECONDS = 10.0
@@ -223,7 +224,7 @@ def _as_another_user(shared: Shared) -> Sandbox:
     allowed = sys.platform == "linux" and not _refused(
         ["unshare", "--mount", "--pid", "--net", "--fork", "true"]
     )
-    if not allowed and _refused([sys.executable, "-c", "import aurora_lab"], user.uid):
+    if not allowed and _refused([*PYTHON, "-c", "import aurora_lab"], user.uid):
         user.release()
         raise SandboxError(
             f"this machine allows no namespaces, and another user may not read {sys.executable} and aurora-lab"

@@ -21,7 +21,7 @@ from aurora_lab.course.waiting import insist, wait_while
 from aurora_lab.region.home import Home, default_home
 from aurora_lab.region.outside import client
 from aurora_lab.region.outside.client import RegionError, RegionTroubleError
-from aurora_lab.region.outside.environment import lead_to_mysql
+from aurora_lab.region.outside.launchers import lead_to_mysql
 from aurora_lab.runtime.patience import Patience
 
 if TYPE_CHECKING:

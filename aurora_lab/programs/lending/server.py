@@ -20,6 +20,7 @@ from socketserver import ThreadingTCPServer
 from typing import TYPE_CHECKING, Any
 
 from aurora_lab.programs.own_region import starting_region
+from aurora_lab.runtime.environment import isolated
 
 if TYPE_CHECKING:
     from aurora_lab.programs.lending.aws import AwsCluster
@@ -35,6 +36,8 @@ class Lender:
         self._open: dict[int, tuple[Any, ExitStack]] = {}
         self._numbers = count(1)
         self._step = "starting a region"
+        self._isolation = stack.enter_context(ExitStack())
+        self._on_aws = False
 
     def step(self) -> str:
         """What a start is busy with."""
@@ -45,8 +48,13 @@ class Lender:
         if url is not None:
             from aurora_lab.programs.lending.aws import AwsCluster  # noqa: PLC0415
 
+            # A real account needs the user's own profile and credential helper.
+            self._on_aws = True
+            self._isolation.close()
             self._clusters[engine] = AwsCluster(url)
             return
+        if not self._on_aws:
+            self._isolation.enter_context(isolated())
         region = self._stack.enter_context(
             starting_region("aurora", lambda step: setattr(self, "_step", step))
         )

@@ -1,4 +1,4 @@
-"""A plugin for version 1 of the AWS CLI, named in the settings that lab shells have (`environment.lead_aws_cli`).
+"""A plugin for version 1 of the AWS CLI, named in the settings that lab shells have (`launchers.lead_aws_cli`).
 
 In us-east-1 the AWS CLI gives RDS and similar services an AWS address, whatever `AWS_ENDPOINT_URL` says, and
 SQS, EMR, Health in every Region (`awscli/customizations/overridesslcommonname.py`). Tutorials use us-east-1.

@@ -6,7 +6,6 @@ import contextlib
 import json
 import os
 import subprocess
-import sys
 import threading
 import urllib.error
 import urllib.request
@@ -27,6 +26,7 @@ from aurora_lab.region.outside.release import code
 from aurora_lab.region.outside.servers import end_servers
 from aurora_lab.region.state.clock import DEFAULT_SCALE
 from aurora_lab.runtime.building import own_folder
+from aurora_lab.runtime.environment import PYTHON, internal
 from aurora_lab.runtime.patience import Patience, wait_until
 from aurora_lab.runtime.processes import alive
 
@@ -274,7 +274,7 @@ def as_program(
 ) -> RegionProcess:
     """Start a region's process as a separate program."""
     process = subprocess.Popen(
-        [sys.executable, "-m", "aurora_lab.region.daemon", *arguments],
+        [*PYTHON, "-m", "aurora_lab.region.daemon", *arguments],
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
         stderr=errors,
@@ -297,7 +297,7 @@ def _fetched() -> int:
 
 def _launch(home: Home, arguments: Sequence[str], launcher: Launcher, progress: Progress) -> bool:
     """Start the process and follow it until it is ready. False if the home is taken. Raises RegionError."""
-    environment = {name: value for name, value in os.environ.items() if not name.startswith(("PG", "AWS_"))}
+    environment = internal(os.environ)
     # With a memory arena for each of its many threads, glibc would keep several times the memory in use.
     environment.setdefault("MALLOC_ARENA_MAX", "1")
     # Without this it would also keep free memory at the end of the heap, more of it after each large answer.

@@ -19,7 +19,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from aurora_lab.region.home import Home, RegionInfo
-from aurora_lab.region.outside.environment import enter, lead_aws_cli
+from aurora_lab.region.outside.environment import enter
+from aurora_lab.region.outside.launchers import lead_aws_cli
 from aurora_lab.runtime.binaries import client_bin
 
 SET_FLAGS, UP_AND_RUNNING = 0x8914, 0x41

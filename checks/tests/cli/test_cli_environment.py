@@ -1,20 +1,33 @@
 from __future__ import annotations
 
 import os
+import sys
 from pathlib import Path
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from aurora_lab.region.home import DUMMY_KEY, Home, RegionInfo
-from aurora_lab.region.outside.environment import ELSEWHERE, SAVED, enter, inside, leave, program_folders
+from aurora_lab.region.outside.environment import (
+    SAVED,
+    SECRETS,
+    enter,
+    for_notebook,
+    inside,
+    leave,
+    offline,
+    program_folders,
+    user_environment,
+)
+from aurora_lab.runtime.environment import AWS_REDIRECTS, Audience
 
 HOME = Home(Path("/somewhere/home"))
 INFO = RegionInfo(1, 4566, "127.0.0.1", 5499, "token", "us-west-2", "embedded")
 TOOLS = Path("/somewhere/postgresql/bin")
 
 NAMES = [
-    *ELSEWHERE[:4],
+    *AWS_REDIRECTS[:4],
     "PGHOST",
     "PGPORT",
     "PGPASSWORD",
@@ -99,3 +112,58 @@ def test_a_kernel_never_gets_the_keys_of_a_real_account() -> None:
 def test_what_is_remembered_survives_damage() -> None:
     before = {"PATH": "/usr/bin", SAVED: "{not json", "AWS_REGION": "us-west-2"}
     assert "AWS_REGION" not in leave(HOME, TOOLS, before).apply(before)
+
+
+@pytest.mark.parametrize(
+    ("audience", "kept"),
+    [
+        (Audience.NOTEBOOK, set()),
+        (Audience.SHELL, {"AWS_DEFAULT_OUTPUT", "PGTZ", "PSQLRC"}),
+        (Audience.PROGRAM, {"AWS_DEFAULT_OUTPUT", "PGTZ", "PSQLRC", "PGOPTIONS", "PGTARGETSESSIONATTRS"}),
+    ],
+)
+def test_each_audience_keeps_its_own_part_of_the_users_settings(audience: Audience, kept: set[str]) -> None:
+    names = (
+        "AWS_PROFILE",
+        "PGHOST",
+        "AWS_DEFAULT_OUTPUT",
+        "PGTZ",
+        "PSQLRC",
+        "PGOPTIONS",
+        "PGTARGETSESSIONATTRS",
+    )
+    before = dict.fromkeys(names, "mine")
+    after = enter(HOME, INFO, TOOLS, before, audience=audience).apply(before)
+    assert {name for name in names if after.get(name) == "mine"} == kept
+
+
+@given(environments, paths)
+def test_a_credential_helper_gets_the_users_environment_without_keys(
+    before: dict[str, str], path: list[str]
+) -> None:
+    before = {**before, "PATH": os.pathsep.join(path)}
+    guarded = offline(before).apply(before)
+    kernel = enter(HOME, INFO, TOOLS, guarded, remember=False, audience=Audience.NOTEBOOK).apply(guarded)
+    kernel = for_notebook(kernel).apply(kernel)
+    assert user_environment(kernel) == {
+        name: value for name, value in before.items() if not name.startswith(SECRETS)
+    }
+
+
+@pytest.mark.parametrize(
+    ("variables", "path", "first"),
+    [
+        ({}, ["/project/bin", "LAB", "/usr/bin"], "/project/bin"),
+        ({"CONDA_PREFIX": "/conda"}, ["/project/bin", "/conda/bin"], "/project/bin"),
+        ({"VIRTUAL_ENV": "/project"}, ["LAB", "/project/bin"], "/project/bin"),
+        ({"UV": "/usr/bin/uv"}, ["LAB", "/usr/bin"], "/usr/bin"),
+        ({"UV": "/usr/bin/uv", "VIRTUAL_ENV": sys.prefix}, ["LAB", "/usr/bin"], "LAB"),
+    ],
+    ids=["only on the PATH", "before conda's base", "activated before connecting", "uvx", "uv run"],
+)
+def test_a_program_gets_the_users_python(variables: dict[str, str], path: list[str], first: str) -> None:
+    lab = program_folders(None)[0]
+    before = {**variables, "PATH": os.pathsep.join(path).replace("LAB", lab)}
+    folders = enter(HOME, INFO, TOOLS, before, audience=Audience.PROGRAM).values["PATH"].split(os.pathsep)
+    assert folders[:2] == [str(HOME.programs), first.replace("LAB", lab)]
+    assert str(TOOLS) in folders

@@ -10,13 +10,14 @@ import pytest
 
 from aurora_lab.cli.region import doctor
 from aurora_lab.region.home import Home, RegionInfo
-from aurora_lab.region.outside import environment
-from aurora_lab.region.outside.environment import enter, lead_aws_cli, leave
+from aurora_lab.region.outside import launchers
+from aurora_lab.region.outside.environment import enter, leave
+from aurora_lab.region.outside.launchers import lead_aws_cli
 from aws_programs import pretended
 from running import ran
 
 INFO = RegionInfo(1, 4566, "127.0.0.1", 5499, "token", "us-west-2", "embedded")
-LAB = Path(environment.lab_folders()[0]) / "aws"
+LAB = Path(launchers.lab_folders()[0]) / "aws"
 
 
 @pytest.mark.parametrize(
@@ -34,7 +35,7 @@ def test_the_learners_own_aws_is_taken_if_it_is_version_2(
 ) -> None:
     program = pretended(tmp_path / "own", version, interpreter)
     path = os.pathsep.join([str(LAB.parent), "/nonexistent", str(program.parent)])
-    assert environment.find_aws_cli({"PATH": path}) == (str(program) if taken else None)
+    assert launchers.find_aws_cli({"PATH": path}) == (str(program) if taken else None)
 
 
 def test_a_lab_shell_has_the_learners_aws_but_no_other_program_of_its_folder(tmp_path: Path) -> None:
@@ -59,8 +60,8 @@ def test_a_lab_shell_has_the_learners_aws_but_no_other_program_of_its_folder(tmp
 def test_a_program_is_asked_for_its_version_only_once(tmp_path: Path) -> None:
     own = pretended(tmp_path / "own", "1.47.0")
     for _process in range(2):
-        environment.version.cache_clear()
-        environment.lead_to_aws_cli(tmp_path / "programs", {"PATH": str(own.parent)})
+        launchers.version.cache_clear()
+        launchers.lead_to_aws_cli(tmp_path / "programs", {"PATH": str(own.parent)})
     assert (own.parent / "asked").read_text() == "."
 
 
@@ -77,7 +78,7 @@ def test_the_doctor_accuses_no_aws_that_is_only_slow(tmp_path: Path, monkeypatch
     slow = tmp_path / "aws"
     slow.write_text("#!/bin/sh\nexec sleep 600\n")
     slow.chmod(0o755)
-    monkeypatch.setattr(environment, "PATIENCE", 0.1)
+    monkeypatch.setattr(launchers, "PATIENCE", 0.1)
     monkeypatch.setattr(doctor, "program_folders", lambda _: [])
     found = doctor.check_aws({"PATH": f"{tmp_path}:/bin"})
     assert found.found == f"{slow} did not say its version"

@@ -26,7 +26,7 @@ from aurora_lab.course.grading.guest import Guest
 from aurora_lab.course.grading.kernel import GradingKernel
 from aurora_lab.course.grading.sandbox import Job, SandboxError, choose
 from aurora_lab.course.places import find_places
-from aurora_lab.region.outside import environment
+from aurora_lab.region.outside import launchers
 from aurora_lab.runtime.processes import alive
 from local_region import eventually
 from running import ran
@@ -79,7 +79,7 @@ def place(shared: Shared) -> Iterator[Guest]:
 def notebook(place: Guest) -> Iterator[Notebook]:
     with pytest.MonkeyPatch.context() as patch:
         # This machine may have version 2 of the AWS CLI, which would be taken instead.
-        patch.setattr(environment, "find_aws_cli", lambda _: None)
+        patch.setattr(launchers, "find_aws_cli", lambda _: None)
         kernel = place.kernel()
     yield Notebook(kernel)
     kernel.close()
@@ -202,7 +202,7 @@ def test_version_2_of_the_aws_cli_is_taken_where_the_system_has_it(
     place: Guest, aws_2: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # As if it were in one of the system's folders.
-    monkeypatch.setattr(environment, "find_aws_cli", lambda _: aws_2)
+    monkeypatch.setattr(launchers, "find_aws_cli", lambda _: aws_2)
     monkeypatch.setattr(sandbox, "visible_paths", lambda: [*visible_paths(), Path(aws_2).parents[1]])
     kernel = place.kernel()
     try:

@@ -12,7 +12,8 @@ from pathlib import Path
 import pexpect  # type: ignore[import-untyped]
 import pytest
 
-from aurora_lab.region.outside.environment import enter, lead_aws_cli
+from aurora_lab.region.outside.environment import enter
+from aurora_lab.region.outside.launchers import lead_aws_cli
 from local_region import MASTER, PASSWORD, LocalRegion, unique
 
 Type = Callable[[str], str]

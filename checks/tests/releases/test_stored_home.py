@@ -11,7 +11,7 @@ import psycopg
 import pytest
 
 from aurora_lab.region.home import DUMMY_KEY
-from aurora_lab.region.outside.environment import AWS_CLI_PLUGIN, lead_aws_cli
+from aurora_lab.region.outside.launchers import AWS_CLI_PLUGIN, lead_aws_cli
 from aurora_lab.runtime.binaries import VARIABLE
 from aurora_lab.runtime.versions import binaries_of
 from local_region import LocalRegion, eventually

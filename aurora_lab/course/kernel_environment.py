@@ -1,0 +1,39 @@
+"""Changes the environment of a kernel that is running already, and what its libraries have read from it."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import MutableMapping
+
+from aurora_lab.region.home import DUMMY_KEY
+from aurora_lab.region.outside.environment import Change, for_notebook, is_connected, offline
+from aurora_lab.runtime.environment import replace
+
+
+def disconnect_from_account(environ: MutableMapping[str, str]) -> None:
+    """From now on, clients reach the lab if `environ` points there already, and otherwise nothing."""
+    apply(for_notebook(environ) if is_connected(environ) else offline(environ), environ)
+
+
+def apply(change: Change, environ: MutableMapping[str, str]) -> None:
+    before = _aws_settings(environ)
+    replace(environ, change.apply(environ))
+    if environ is os.environ:
+        _reset_boto3(outdated=before != _aws_settings(environ))
+
+
+def _aws_settings(environ: MutableMapping[str, str]) -> dict[str, str]:
+    return {name: value for name, value in environ.items() if name.startswith("AWS_")}
+
+
+def _reset_boto3(*, outdated: bool) -> None:
+    """boto3's default session keeps the profile and the credentials that it has found once."""
+    boto3 = sys.modules.get("boto3")
+    if (session := getattr(boto3, "DEFAULT_SESSION", None)) is None:
+        return
+    # The public ways to ask would run a credential helper, or fail for a profile that is gone.
+    core = session._session
+    keys = getattr(core._credentials, "__dict__", {"access_key": DUMMY_KEY})
+    if outdated or core.profile is not None or keys.get("access_key") != DUMMY_KEY:
+        vars(boto3)["DEFAULT_SESSION"] = None

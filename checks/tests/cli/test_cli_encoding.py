@@ -1,0 +1,22 @@
+from __future__ import annotations
+
+import os
+import sys
+
+import pytest
+
+from aurora_lab.cli import encoding
+from running import ran
+
+
+@pytest.mark.parametrize("command", [["progress"], ["facts", "3.11"], ["drill", "--help"]], ids=" ".join)
+def test_commands_print_to_a_latin_1_terminal(command: list[str], tmp_path) -> None:
+    environment = {**os.environ, "PYTHONIOENCODING": "iso-8859-1", "AURORA_LAB_HOME": str(tmp_path)}
+    done = ran([sys.executable, "-m", "aurora_lab.cli", *command], env=environment, encoding="iso-8859-1")
+    assert done.returncode == 0, done.stderr
+    assert done.stdout
+
+
+def test_symbols_become_similar_ones_and_letters_stay() -> None:
+    encoding.never_fail_to_print()
+    assert "✓ café → Dvořák… ☃".encode("iso-8859-1", encoding.HANDLER) == b"+ caf\xe9 > Dvor\xe1k... ?"

@@ -1,0 +1,89 @@
+"""Which kernels the guard takes offline, in each front end."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from types import SimpleNamespace
+
+import boto3
+import pytest
+from IPython.core.events import EventManager, available_events
+
+from aurora_lab.course import kernel_guard, notebooks, surroundings
+from aurora_lab.course.places import find_places
+from aurora_lab.region.home import DUMMY_KEY, Home
+from aurora_lab.region.outside.client import RegionError
+from aurora_lab.runtime.environment import using
+
+LESSON = find_places().lesson("00")
+USERS = {
+    "AWS_ACCESS_KEY_ID": "USERSKEY",
+    "AWS_SECRET_ACCESS_KEY": "secret",
+    "AWS_DEFAULT_REGION": "eu-west-1",
+}
+LESSONS_CELL = "!aws rds delete-db-cluster --db-cluster-identifier first --skip-final-snapshot"
+
+
+@pytest.fixture(autouse=True)
+def kernel_process(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(sys, "path", list(sys.path))
+    monkeypatch.setattr(boto3, "DEFAULT_SESSION", None)
+    kernel_guard._known_cells.cache_clear()
+    kernel_guard._is_named_lesson.cache_clear()
+    shutil.copy(LESSON, "lesson.ipynb")
+    Path("work.ipynb").write_text(notebooks.dumps(notebooks.new()))
+    with using({**USERS, "HOME": str(tmp_path), "PATH": "/usr/bin"}):
+        yield
+
+
+def before_cell(source: str, variables: dict) -> None:
+    shell = SimpleNamespace(user_ns=variables)
+    shell.events = EventManager(shell, available_events)
+    kernel_guard.load_ipython_extension(shell)
+    shell.events.trigger("pre_run_cell", SimpleNamespace(raw_cell=source))
+
+
+@pytest.mark.parametrize(
+    ("jupyter", "vs_code", "source", "key"),
+    [
+        ("lesson.ipynb", "", "!aws rds unsaved-answer", DUMMY_KEY),
+        ("from/the/root/lesson.ipynb", "", "!aws rds unsaved-answer", DUMMY_KEY),
+        ("", "lesson.ipynb", "!aws rds unsaved-answer", DUMMY_KEY),
+        ("renamed-since.ipynb", "", LESSONS_CELL, DUMMY_KEY),
+        ("", "", LESSONS_CELL, DUMMY_KEY),
+        ("work.ipynb", "", LESSONS_CELL, "USERSKEY"),
+        ("", "work.ipynb", LESSONS_CELL, "USERSKEY"),
+        ("", "", "!aws s3 ls", "USERSKEY"),
+        ("", "", "", "USERSKEY"),
+    ],
+)
+def test_only_a_lesson_loses_the_users_keys(jupyter: str, vs_code: str, source: str, key: str) -> None:
+    os.environ["JPY_SESSION_NAME"] = jupyter
+    before_cell(source, {"__vsc_ipynb_file__": vs_code})
+    assert os.environ["AWS_ACCESS_KEY_ID"] == key
+
+
+def test_clients_of_startup_files_are_forgotten() -> None:
+    variables = {"rds": boto3.client("rds"), "answer": 42}
+    before_cell(LESSONS_CELL, variables)
+    assert variables == {"answer": 42}
+    assert boto3.client("rds").meta.endpoint_url.startswith("http://127.0.0.1:1/")
+    assert boto3.DEFAULT_SESSION.get_credentials().access_key == DUMMY_KEY
+
+
+def test_a_region_that_fails_to_start_leaves_the_kernel_offline(tmp_path: Path, monkeypatch) -> None:
+    def fail(*_, **__):
+        raise RegionError("No.")
+
+    monkeypatch.setattr(surroundings.client, "start", fail)
+    boto3.client("s3")
+    with pytest.raises(RegionError):
+        surroundings.enter_region(Home(tmp_path), os.environ)
+    assert boto3.client("rds").meta.endpoint_url.startswith("http://127.0.0.1:1/")
+    assert boto3.DEFAULT_SESSION.get_credentials().access_key == DUMMY_KEY
+    assert "USERSKEY" not in str(os.environ)

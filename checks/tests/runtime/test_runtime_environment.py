@@ -1,0 +1,59 @@
+from __future__ import annotations
+
+import os
+import re
+from pathlib import Path
+
+import psycopg.pq
+from botocore.configprovider import BOTOCORE_DEFAUT_SESSION_VARIABLES
+
+from aurora_lab.region.home import Home
+from aurora_lab.region.outside.environment import NO_REGION, STAY
+from aurora_lab.runtime import environment
+from aurora_lab.runtime.environment import Audience, internal, is_dropped, isolated, notebook_settings
+
+HARMLESS = {
+    "PGPASSWORD": "each lesson sets its own, and a script may have set it before it imports the lab",
+    "AWS_CA_BUNDLE": "the lab speaks HTTP, and a real account may need it",
+    "BOTOCORE_TCP_KEEPALIVE": "changes no result",
+    "AWS_SDK_UA_APP_ID": "changes no result",
+    "AWS_STS_REGIONAL_ENDPOINTS": "AWS_ENDPOINT_URL overrides it",
+    "AWS_ACCOUNT_ID_ENDPOINT_MODE": "AWS_ENDPOINT_URL overrides it",
+    "AWS_REQUEST_CHECKSUM_CALCULATION": "S3 takes both",
+    "AWS_RESPONSE_CHECKSUM_VALIDATION": "S3 takes both",
+}
+OF_FEATURES_THAT_ARE_OFF = re.compile("AWS_(EC2_METADATA|METADATA_SERVICE|IMDS|CSM|S3)_.*")
+
+
+def test_every_variable_of_libpq_and_botocore_is_decided() -> None:
+    names = {option.envvar.decode() for option in psycopg.pq.Conninfo.get_defaults() if option.envvar}
+    for _, variables, _, _ in BOTOCORE_DEFAUT_SESSION_VARIABLES.values():
+        names |= {variables} if isinstance(variables, str) else set(variables or ())
+    replaced = {*Home(Path("/home")).environment(NO_REGION), *STAY, *notebook_settings({})}
+    inherited = {name for name in names - replaced if not is_dropped(name, Audience.NOTEBOOK)}
+    assert {name for name in inherited if not OF_FEATURES_THAT_ARE_OFF.fullmatch(name)} <= set(HARMLESS)
+
+
+def test_internal_processes_get_no_client_settings() -> None:
+    users = dict.fromkeys(
+        ("AWS_PROFILE", "AWS_OF_NEXT_YEAR", "PGOPTIONS", "MYSQL_PWD", "PYTHONWARNINGS"), "x"
+    )
+    result = internal({**users, "UV_INDEX": "mirror", "PYTHONPATH": ":src:/opt/lib", "https_proxy": "proxy"})
+    assert not set(users) & set(result)
+    assert (result["UV_INDEX"], result["PYTHONPATH"]) == ("mirror", "/opt/lib")
+    assert result["NO_PROXY"] == "127.0.0.1,localhost"
+
+
+def test_isolation_ends_with_its_block(monkeypatch) -> None:
+    monkeypatch.setenv("AWS_PROFILE", "work")
+    before = dict(os.environ)
+    with isolated():
+        assert "AWS_PROFILE" not in os.environ
+    assert dict(os.environ) == before
+
+
+def test_libpq_skips_a_revocation_list_only_if_there_is_one(tmp_path: Path) -> None:
+    assert "PGSSLCRL" not in notebook_settings({"HOME": str(tmp_path)})
+    (tmp_path / ".postgresql").mkdir()
+    (tmp_path / ".postgresql" / "root.crl").touch()
+    assert notebook_settings({"HOME": str(tmp_path)})["PGSSLCRL"] == environment.MISSING_FILE
