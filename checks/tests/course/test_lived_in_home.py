@@ -1,0 +1,102 @@
+"""Lessons and grading give the same results in a home full of other settings, and never reach the user's account."""
+
+from __future__ import annotations
+
+import json
+import random
+import shutil
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from aurora_lab.course import notebooks
+from aurora_lab.course.authoring.build import unsolved
+from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.places import find_places
+from lesson_sources import skip_without_mysql
+from lived_in_home import LivedInHome, lived_in_home
+
+PLACES = find_places()
+LESSONS = [
+    pytest.param("00", marks=pytest.mark.ci("lessons in a lived-in home", every=1)),
+    *(
+        pytest.param(number, marks=pytest.mark.ci("lessons in a lived-in home", every=10))
+        for number in ("01", "05", "12", "18")
+    ),
+]
+
+pytestmark = pytest.mark.timeout(900)
+
+
+@pytest.fixture
+def home() -> Iterator[LivedInHome]:
+    with lived_in_home() as home:
+        yield home
+
+
+@pytest.fixture
+def solved(home: LivedInHome, lesson: str) -> Iterator[Path]:
+    skip_without_mysql(lesson)
+    yield Path(shutil.copy(PLACES.source(lesson).with_suffix(".ipynb"), home.notebooks))
+    assert home.requests == []
+    assert home.stray_imports == []
+
+
+def full_points(lesson: str) -> int:
+    return sum(exercise.points for exercise in load_lesson(PLACES.check_file(lesson)).exercises.values())
+
+
+def nbconvert(home: LivedInHome, path: Path, *options: str) -> notebooks.Notebook:
+    done = home.run("jupyter-nbconvert", "--execute", "--to=notebook", "--inplace", *options, path.name)
+    assert done.returncode == 0, done.stderr
+    return notebooks.read(path)
+
+
+@pytest.mark.parametrize("lesson", LESSONS)
+def test_solved_lesson_is_green_in_the_users_own_jupyter(home: LivedInHome, solved: Path) -> None:
+    assert unsolved(nbconvert(home, solved)) == []
+
+
+@pytest.mark.parametrize("lesson", LESSONS)
+def test_grade_gives_full_points(home: LivedInHome, solved: Path, lesson: str) -> None:
+    done = home.run(
+        "aurora-lab", "grade", solved.name, "--need", str(full_points(lesson)), "--report", "grades"
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+@pytest.mark.parametrize("lesson", LESSONS)
+def test_points_gives_full_points(home: LivedInHome, solved: Path, lesson: str) -> None:
+    done = home.run("aurora-lab", "points", solved.name)
+    assert f"{full_points(lesson)} of {full_points(lesson)} points" in done.stdout, done.stdout + done.stderr
+
+
+@pytest.mark.parametrize("lesson", LESSONS)
+def test_nbval_passes_although_pytest_shuffles(home: LivedInHome, solved: Path) -> None:
+    done = home.run("pytest", "--nbval-lax", "--randomly-seed=7", solved.name)
+    cells = sum(cell.cell_type == "code" for cell in notebooks.read(solved).cells)
+    assert f" {cells} passed" in done.stdout, done.stdout + done.stderr
+    assert not home.region.folder.exists()
+
+
+@pytest.mark.parametrize("lesson", LESSONS)
+def test_shuffled_cells_reach_no_account(home: LivedInHome, solved: Path) -> None:
+    notebook = notebooks.read(solved)
+    cells = [cell for cell in notebook.cells if cell.cell_type == "code"]
+    random.Random(7).shuffle(cells)
+    # The worst order: the cell that connects the lab never runs.
+    notebook.cells = [cell for cell in cells if "from aurora_lab import lab" not in cell.source]
+    solved.write_text(notebooks.dumps(notebook), encoding="utf-8")
+    outputs = json.dumps([cell.outputs for cell in nbconvert(home, solved, "--allow-errors").cells])
+    assert "Run the lesson's first cell" in outputs
+
+
+@pytest.mark.ci("lessons in a lived-in home", every=1)
+def test_another_notebook_keeps_the_users_account(home: LivedInHome) -> None:
+    shutil.copy(PLACES.lesson("00"), home.notebooks)
+    notebook = notebooks.new()
+    notebook.cells.append(notebooks.code("rds.describe_db_clusters()", "own"))
+    (path := home.notebooks / "work.ipynb").write_text(notebooks.dumps(notebook), encoding="utf-8")
+    nbconvert(home, path, "--allow-errors")
+    assert [request.split(b"?")[0] for request in home.requests] == [b"GET /federation/credentials"]

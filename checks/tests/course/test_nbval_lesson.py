@@ -1,0 +1,103 @@
+"""Lessons under nbval's own options."""
+
+from __future__ import annotations
+
+import os
+import re
+import sys
+from pathlib import Path
+
+import pytest
+
+from aurora_lab.course import notebooks
+from aurora_lab.course.night.notebook import hand_in
+from aurora_lab.course.places import find_places
+from running import ran
+
+PLACES = find_places()
+SOLVED = PLACES.source("00").with_suffix(".ipynb")
+IN_EVERY_CI_RUN = pytest.mark.ci(
+    "lessons under nbval", every=1, unless="aurora_lab/course/grading/nbval_lesson.py"
+)
+
+
+def run_pytest(folder: Path, *arguments: str | Path) -> tuple[dict[str, str], str]:
+    """The outcome of each test by its name, and all that pytest has printed."""
+    own = {"AURORA_LAB_HOME": str(folder / "region"), "AURORA_LAB_WORKSPACE": str(folder), "COLUMNS": "200"}
+    command = [sys.executable, "-m", "pytest", "-rA", "--color=no", *arguments]
+    done = ran(command, timeout=280, cwd=folder, env={**os.environ, **own})
+    outcomes = re.findall(r"^(PASSED|FAILED|ERROR) (\S+::Cell \d+)", done.stdout, re.MULTILINE)
+    return {name: outcome for outcome, name in outcomes}, done.stdout + done.stderr
+
+
+def save(notebook: notebooks.Notebook, path: Path) -> str:
+    path.write_text(notebooks.dumps(notebook), encoding="utf-8")
+    return path.name
+
+
+def failed(outcomes: dict[str, str]) -> list[str]:
+    return sorted(name for name, outcome in outcomes.items() if outcome != "PASSED")
+
+
+@IN_EVERY_CI_RUN
+def test_only_the_wrong_exercises_fail_with_their_feedback(tmp_path: Path) -> None:
+    notebook = notebooks.read(SOLVED)
+    wrong = {"answer-00-1": 'version = "9.6"', "answer-00-5": 'who = "nobody"', "answer-00-6": ""}
+    for cell in notebook.cells:
+        cell.source = wrong.get(cell.id, cell.source)
+    (tmp_path / "Home.md").write_text("mine")
+    outcomes, output = run_pytest(tmp_path, "--nbval-lax", save(notebook, tmp_path / "ann.ipynb"))
+    ids = [cell.id for cell in notebook.cells if cell.cell_type == "code"]
+    assert len(outcomes) == len(ids), output
+    assert failed(outcomes) == sorted(f"ann.ipynb::Cell {ids.index(f'check-00-{n}')}" for n in "156"), output
+    assert "00.1 Give an answer: not yet" in output
+    assert "nobody" in output
+    assert not (tmp_path / "region").exists()
+    assert (tmp_path / "Home.md").read_text() == "mine"
+
+
+@IN_EVERY_CI_RUN
+def test_a_selected_cell_runs_after_those_above_it(tmp_path: Path) -> None:
+    notebook = notebooks.read(PLACES.lesson("00"))  # as it is handed out, with sample cards as outputs
+    (answer,) = (cell for cell in notebook.cells if cell.id == "answer-00-1")
+    answer.source = 'version = found["DBEngineVersions"][0]["EngineVersion"]'
+    check = f"{save(notebook, tmp_path / 'ann.ipynb')}::Cell 4"
+    outcomes, output = run_pytest(tmp_path, "--nbval", check)
+    assert outcomes == {check: "PASSED"}, output
+
+
+@IN_EVERY_CI_RUN
+def test_outputs_are_compared_in_other_notebooks_and_in_marked_cells(tmp_path: Path) -> None:
+    stale = [notebooks.from_dict({"output_type": "stream", "name": "stdout", "text": "old\n"})]
+    sources = {
+        "other.ipynb": [
+            'print("new")',
+            "import os\nassert 'AURORA_LAB_SAVED' not in os.environ\nprint('old')",
+        ],
+        "lesson.ipynb": ['print("new")  # lab.check("00.1")', '# NBVAL_CHECK_OUTPUT\nprint("new")'],
+    }
+    for name, cells in sources.items():
+        notebook = notebooks.new()
+        notebook.metadata["kernelspec"] = dict(notebooks.KERNEL)
+        for number, source in enumerate(cells):
+            notebook.cells.append(cell := notebooks.code(source, f"cell-{number}"))
+            cell.execution_count, cell.outputs = number + 1, stale
+        save(notebook, tmp_path / name)
+    outcomes, output = run_pytest(tmp_path, "--nbval", *sources)
+    assert len(outcomes) == 4, output
+    assert failed(outcomes) == ["lesson.ipynb::Cell 1", "other.ipynb::Cell 0"], output
+
+
+@IN_EVERY_CI_RUN
+def test_a_night_on_call_is_refused_with_the_command_that_grades_it(tmp_path: Path) -> None:
+    _, output = run_pytest(tmp_path, "--nbval-lax", save(hand_in(7), tmp_path / "shift.ipynb"))
+    assert "Use: aurora-lab grade " in output
+
+
+@pytest.mark.parametrize(
+    ("path", "command"),
+    [(SOLVED, f"pytest --nbval-lax {SOLVED}"), (PLACES.check_file("05"), "aurora-lab points 05")],
+    ids=["notebook", "checks"],
+)
+def test_without_an_option_pytest_names_the_command(tmp_path: Path, path: Path, command: str) -> None:
+    assert command in run_pytest(tmp_path, path)[1]
