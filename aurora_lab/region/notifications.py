@@ -240,6 +240,11 @@ def known_categories(source_type: str | None) -> set[str]:
     }
 
 
+def _require_source_type(subscription: EventSubscription) -> None:
+    if subscription["EventCategoriesList"] and not subscription["SourceType"]:
+        raise bad_combination("If SourceType is null, Categories must also be null.")
+
+
 def tells_of(subscription: EventSubscription, event: Document) -> bool:
     """Whether a subscription matches an event. A criterion that it does not name matches all."""
     categories: Sequence[str] = subscription["EventCategoriesList"]
@@ -474,6 +479,7 @@ class SubscriptionActions(Actions):
             "EventCategoriesList": list(EventCategories or ()),
             "Enabled": Enabled,
         }
+        _require_source_type(made)
         self._check(made)
         for source in SourceIds or ():
             self._add(made, source)
@@ -524,6 +530,9 @@ class SubscriptionActions(Actions):
         with self.region.store.transaction():
             found = self._find(SubscriptionName)
             found.update(changed)
+            # Earlier releases stored categories without a type: such a subscription can still be disabled.
+            if changed.keys() & {"SourceType", "EventCategoriesList"}:
+                _require_source_type(found)
             self._check(found)
             return self._changed(found)
 

@@ -147,7 +147,6 @@ SET_AT_THE_CLUSTER = OF_THE_CLUSTER | {
     "KmsKeyId": "KMS key",
     "MasterUsername": "master user name",
     "Port": "port",
-    "StorageEncrypted": "storage encryption",
 }
 """The same for the creation of an instance."""
 MODIFIED_AT_THE_CLUSTER = OF_THE_CLUSTER | {
@@ -186,7 +185,7 @@ CREATE_INSTANCE = RequestRules(
     done="""EnablePerformanceInsights
         AvailabilityZone DBClusterIdentifier DBInstanceClass DBInstanceIdentifier DBParameterGroupName
         DBSubnetGroupName Engine EngineVersion LicenseModel NetworkType OptionGroupName PreferredMaintenanceWindow
-        PromotionTier
+        PromotionTier StorageEncrypted
         StorageType""",
     recorded="""AutoMinorVersionUpgrade CACertificateIdentifier CopyTagsToSnapshot
         MonitoringInterval MonitoringRoleArn PerformanceInsightsKMSKeyId PerformanceInsightsRetentionPeriod
@@ -459,6 +458,11 @@ def check_in_cluster(region: RegionState, cluster: Cluster, asked: dict[str, Any
     monitoring = cluster.get("MonitoringInterval")
     if monitoring and asked.get("MonitoringInterval") not in (None, monitoring):
         raise rules.bad_combination("MonitoringInterval conflicts with cluster level parameter.")
+    # Templates repeat the cluster's setting on its instances, for linters that ask for it there.
+    if asked.get("StorageEncrypted") not in (None, cluster["StorageEncrypted"]):
+        raise rules.bad_combination(
+            "The requested DB Instance will be a member of a DB Cluster. Set storage encryption for the DB Cluster."
+        )
     storage = cluster.get("StorageType", "aurora")
     if asked.get("StorageType") not in (None, storage):
         raise rules.bad_combination(
