@@ -139,10 +139,10 @@ class ClusterPlane(ABC):
         """
         self.backup.export(target, self.servers.open_writer(), until)
 
-    def backtrack(self, until: float, master: Master) -> None:  # noqa: ARG002 - few engines can
+    def backtrack(self, until: float, master: Master, database: str | None = None) -> None:  # noqa: ARG002 - few can
         """Set the volume back to a moment, in place. Ends all servers; readers have to be copied again.
 
-        The master user keeps the present password, and exists even if the volume was empty at that moment.
+        The master user keeps the present password. If the volume was empty then, it gets that user and `database`.
         Raises BackupError, ServerStartError, ClusterError.
         """
         raise ClusterError("Volumes of this engine can't be set back in place.")

@@ -29,6 +29,7 @@ from aurora_lab.region.resources.documents import (
 from aurora_lab.region.state.region_state import RegionState
 from aurora_lab.runtime.base import ServerStartError
 from aurora_lab.runtime.disk import is_full
+from aurora_lab.runtime.errors import PermanentStartError
 
 LASTS_SECONDS = 2.0
 """Real seconds after which a step that still fails is reported."""
@@ -38,6 +39,8 @@ LONGEST = 600
 BESIDE = ("storage nodes", "backup")
 """Steps that belong to no server; their errors are only in the region's log."""
 _SAID = re.compile(r"\b(LOG|ERROR|FATAL|PANIC|DETAIL|HINT):\s+(.*)")
+_VARYING = re.compile(r"\b[0-9a-f]{8,}\b|\d+")
+"""What differs between tries: ports, process ids, times, and the random names of unfinished folders."""
 
 log = logging.getLogger(__name__)
 
@@ -104,19 +107,18 @@ class Troubles:
         Steps that only wait, for space on the disk or for storage nodes, are never given up.
         """
         waits = isinstance(error, NoReadQuorumError) or is_full(error)
-        return not waits and self.lasting(server) >= seconds
+        return not waits and (isinstance(error, PermanentStartError) or self.lasting(server) >= seconds)
 
     def _note(self, server: str, error: Exception) -> bool:
         trouble = self._known.setdefault(server, _Trouble(monotonic()))
         before, trouble.cause = trouble.cause, self._cause(error)
-        # Ports and process ids differ between tries.
-        kind = re.sub(r"\d+", "", trouble.cause)
+        kind = _VARYING.sub("", trouble.cause)
         lasts = isinstance(error, PLAIN) or monotonic() - trouble.since > LASTS_SECONDS
         if lasts and kind not in trouble.told and server not in BESIDE:
             trouble.told.add(kind)
             self._worker.tell(trouble.cause, "failure")
             self._worker.region.publish_changes()
-        return kind != re.sub(r"\d+", "", before)
+        return kind != _VARYING.sub("", before)
 
     def __bool__(self) -> bool:
         return bool(self._known)
