@@ -42,6 +42,9 @@ jobs:
       id-token: write
     steps:
       - uses: astral-sh/setup-uv@v8.1.0
+        with:
+          # `uv publish` makes no cache folder, and saving a missing one would fail the job after the upload.
+          enable-cache: false
       - uses: actions/download-artifact@v8
         with:
           name: dist

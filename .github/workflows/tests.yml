@@ -11,8 +11,9 @@ on:
 permissions:
   contents: read
 
+# A push replaces the run of an earlier push, but not the weekly run or one begun by hand, which have the same ref.
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: true
 
 jobs:
@@ -25,15 +26,13 @@ jobs:
       matrix:
         system: [ubuntu-latest, macos-15]
         python: ["3.11", "3.12", "3.13", "3.14", "3.15"]
-        exclude:
-          # PostgreSQL for a Mac comes in a package that wants Python 3.12.
-          - { system: macos-15, python: "3.11" }
     env:
       UV_PYTHON: ${{ matrix.python }}
     steps:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+          fetch-depth: 0  # the homes of earlier releases are made from their commits
       - uses: astral-sh/setup-uv@v8.1.0
       - name: What a learner types first
         run: uv run aurora-lab doctor
@@ -49,13 +48,35 @@ jobs:
         with:
           name: grades-${{ matrix.system }}-${{ matrix.python }}
           path: grades
-  everything:
-    name: What only CI proves, all of it
-    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
-    runs-on: ubuntu-latest
-    timeout-minutes: 180
+  macos:
+    name: Every lesson on macOS
+    runs-on: macos-15
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - run: .ci/run --share=1/1
+      - uses: astral-sh/setup-uv@v8.1.0
+      - run: uv run aurora-lab doctor
+      # A lesson whose server can't be downloaded would only be skipped below.
+      - name: Download PostgreSQL and MySQL
+        run: |
+          uv run python -m aurora_lab.runtime.versions
+          uv run python -m aurora_lab.runtime.mysql.binaries
+      - name: The solutions of all lessons pass
+        run: uv run pytest -n 2 checks/tests/course/test_lessons.py::test_the_solution_passes
+  ci:
+    name: What only CI proves
+    runs-on: ubuntu-latest
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+          fetch-depth: 0  # the homes of earlier releases are made from their commits
+      - name: One share of it
+        if: github.event_name == 'push' || github.event_name == 'pull_request'
+        run: .ci/run
+      - name: All of it
+        if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+        run: .ci/run --share=1/1
