@@ -340,8 +340,9 @@ def _can_encrypt() -> bool:
     return bool(zmq.has("curve"))
 
 
-def _windows_subsystem() -> bool:
-    return Path("/proc/sys/fs/binfmt_misc/WSLInterop").exists()
+def _windows_subsystem(formats: Path = Path("/proc/sys/fs/binfmt_misc")) -> bool:
+    """Whether Windows programs can be started from here. With systemd, WSL names their format `WSLInterop-late`."""
+    return any(formats.glob("WSLInterop*"))
 
 
 def _confined_browser() -> bool:

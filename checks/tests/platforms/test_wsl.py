@@ -1,0 +1,21 @@
+"""Windows' Linux subsystem is recognized, so that the Windows browser is opened."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from aurora_lab.cli.learning.jupyter import _windows_subsystem
+
+
+@pytest.mark.parametrize(
+    ("name", "expected"), [("WSLInterop", True), ("WSLInterop-late", True), ("qemu-aarch64", False)]
+)
+def test_wsl_is_detected_with_and_without_systemd(tmp_path: Path, name: str, expected: bool) -> None:
+    (tmp_path / name).touch()
+    assert _windows_subsystem(tmp_path) is expected
+
+
+def test_system_without_binfmt_misc_is_no_wsl(tmp_path: Path) -> None:
+    assert not _windows_subsystem(tmp_path / "missing")
