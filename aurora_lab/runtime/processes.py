@@ -214,7 +214,12 @@ def _started(pid: int) -> str:
     if found:
         return "" if state in "ZXx" else found
     with contextlib.suppress(psutil.Error):
-        return str(psutil.Process(pid).create_time())
+        process = psutil.Process(pid)
+        if alive(process):
+            # On macOS, `create_time` adds how far the clock was set since psutil was imported, so two processes
+            # disagree about it. The time by which psutil itself identifies a process is the kernel's, unchanged.
+            _, started = getattr(process, "_ident", None) or (pid, process.create_time())
+            return str(started)
     return ""
 
 

@@ -13,7 +13,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from aurora_lab.runtime import owned
+from aurora_lab.runtime import owned, processes
 from aurora_lab.runtime.processes import alive
 from waiting import eventually
 
@@ -101,3 +101,23 @@ def test_only_the_lab_s_own_programs_end(begin: Callable[..., subprocess.Popen[s
     note = owned.note_group(group.pid)
     owned.end_programs(note)
     assert [alive(psutil.Process(each.pid)) for each in everybody] == [False, False, True, True, False]
+
+
+def test_owner_stays_alive_when_the_clock_is_set_without_proc(monkeypatch: pytest.MonkeyPatch) -> None:
+    """As on macOS, where psutil shifts `create_time` by the step."""
+    monkeypatch.setattr(processes, "_state", lambda _pid: ("", ""))
+    mark = processes.owner_mark()
+    create_time = psutil.Process.create_time
+    monkeypatch.setattr(psutil.Process, "create_time", lambda self: create_time(self) + 3600)
+    assert processes.owner_lives(mark)
+    assert not processes.owner_lives(f"{mark}1"), "an earlier process with the same id"
+
+
+def test_zombie_is_no_living_owner_without_proc(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(processes, "_state", lambda _pid: ("", ""))
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as child:
+        namespace = processes.owner_mark().partition(":")[0]
+        mark = f"{namespace}:{child.pid}:{processes._started(child.pid)}"
+        assert processes.owner_lives(mark)
+        child.kill()
+        eventually(lambda: not processes.owner_lives(mark), "it has ended, and isn't reaped yet", 10)
