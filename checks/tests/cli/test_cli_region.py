@@ -18,6 +18,7 @@ from aurora_lab.region.home import Home
 from aurora_lab.region.outside import client
 from aurora_lab.region.outside.client import endpoint_addresses
 from aurora_lab.region.outside.environment import program_folders
+from aurora_lab.runtime.processes import alive
 from jupyter_session import environment as jupyter_environment
 from jupyter_session import opened
 from local_region import PASSWORD, LocalRegion, eventually, local_region, short_folder
@@ -164,13 +165,12 @@ def test_reset_ends_the_servers_of_a_region_that_was_killed() -> None:
         assert servers
         killed = psutil.Process(info.pid)
         killed.kill()
-        eventually(
-            lambda: not killed.is_running() or killed.status() == psutil.STATUS_ZOMBIE, "the region is dead"
-        )
+        eventually(lambda: not alive(killed), "the region is dead")
         done = bash("aurora-lab reset --yes", region.home)
         (aside,) = region.home.folder.parent.glob("home.20*")
         assert str(aside) in done.stdout
-        eventually(lambda: not any(each.is_running() for each in servers), "its servers have ended")
+        # They are orphans, which stay zombies in a container whose first process doesn't reap them.
+        eventually(lambda: not any(map(alive, servers)), "its servers have ended")
         region.start()
         assert client.status(region.home)["clusters"] == []
         assert name not in bash("aurora-lab status", region.home).stdout
