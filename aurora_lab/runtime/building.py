@@ -180,9 +180,10 @@ def _build(version: str, target: Path) -> Path:
         if f"(PostgreSQL) {version}\n" not in said:
             if "(PostgreSQL)" not in said:
                 tried.append(said)
+            cause = ", which needs the network once" if has_installer() else ""
             raise RuntimeUnavailableError(
-                f"PostgreSQL {version} is not on this machine yet, and could not be fetched, which needs the network "
-                "once. Connect to it, and try again. What was tried: "
+                f"PostgreSQL {version} is not on this machine yet, and could not be fetched{cause}. "
+                f"{advice()}. What was tried: "
                 f"{'; '.join(filter(None, tried)) or 'nothing is known for this system'}"
             )
         _slim(tree)
@@ -312,27 +313,44 @@ def fetch(package: str, folder: Path) -> None:
 def run(command: Sequence[str], package: str, folder: Path) -> None:
     """Run a program that installs a package. Raises RuntimeUnavailableError with what it says."""
     try:
-        done = subprocess.run(
+        with owned.popen(
             command,
             cwd=folder,  # not where a project's own settings may apply
             env={**os.environ, **_SETTINGS, **owned.environment()},
             stdin=subprocess.DEVNULL,
-            capture_output=True,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
             text=True,
             errors="replace",
-            timeout=SECONDS,
-            check=False,
             umask=0o022,
-            # `run` doesn't end a program if a signal comes while it is still starting it.
-            preexec_fn=owned.end_with_this_thread(),
-        )
+        ) as process:
+            try:
+                stdout, stderr = process.communicate(timeout=SECONDS)
+            finally:
+                process.kill()
     except (OSError, subprocess.TimeoutExpired) as error:
         raise RuntimeUnavailableError(f"{package} could not be fetched: {error}") from error
-    if done.returncode:
-        lines = [line.strip()[:200] for line in (done.stderr or done.stdout).splitlines() if line.strip()]
+    if process.returncode:
+        lines = [line.strip()[:200] for line in (stderr or stdout).splitlines() if line.strip()]
         # The first lines name the address, the last one the cause.
         said = ", ".join([*lines[:2], *lines[2:][-1:]])
         raise RuntimeUnavailableError(f"{package} could not be fetched: {said or 'no reason given'}")
+
+
+def has_installer() -> bool:
+    """Whether uv or pip is here. Without both, nothing can be fetched, whatever the network does."""
+    try:
+        _installer()
+    except RuntimeUnavailableError:
+        return False
+    return True
+
+
+def advice() -> str:
+    """What to do after a download has failed, as a sentence without its full stop."""
+    if has_installer():
+        return "Connect to the network and try again"
+    return "Downloads need uv or pip: install uv so that it is on the PATH, and try again"
 
 
 def _installer() -> list[str]:
@@ -347,7 +365,7 @@ def _installer() -> list[str]:
     }
     first = known.get(_made_by()) or known["uv"] or known["pip"]
     if first is None:
-        raise RuntimeUnavailableError("neither uv nor pip is here to fetch PostgreSQL")
+        raise RuntimeUnavailableError("neither uv nor pip is here to fetch it")
     return first
 
 

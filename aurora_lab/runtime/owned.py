@@ -11,13 +11,15 @@ import os
 import re
 import secrets
 import signal
+import subprocess
 import sys
 import tempfile
 import threading
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 import psutil
 
@@ -68,6 +70,38 @@ def end_with_this_thread() -> Callable[[], object] | None:
     if sys.platform != "linux" or threading.current_thread() is not threading.main_thread():
         return None
     return partial(ctypes.CDLL(None).prctl, _PDEATHSIG, signal.SIGTERM, 0, 0, 0)
+
+
+def popen(command: Sequence[str], **options: Any) -> subprocess.Popen[Any]:
+    """Start a child that ends with this thread, without losing a signal that arrives meanwhile.
+
+    Python ignores exceptions in fork handlers, such as that of `logging`. A SystemExit or KeyboardInterrupt that a
+    signal raised there would be lost, and this process would go on.
+    """
+    process = None
+    try:
+        with _signals_deferred():
+            process = subprocess.Popen(command, preexec_fn=end_with_this_thread(), **options)  # noqa: PLW1509 - one call of the C library, found before
+    except BaseException:
+        if process is not None:
+            with process:
+                process.kill()
+        raise
+    return process
+
+
+@contextmanager
+def _signals_deferred() -> Iterator[None]:
+    """Run Python's handlers of terminating signals after the block. Blocking them would be inherited by children."""
+    received: list[int] = []
+    with ExitStack() as stack:
+        stack.callback(lambda: [signal.raise_signal(number) for number in received])
+        if threading.current_thread() is threading.main_thread():  # no other thread runs handlers
+            for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
+                if callable(handler := signal.getsignal(number)):
+                    stack.callback(signal.signal, number, handler)
+                    signal.signal(number, lambda number, _frame: received.append(number))
+        yield
 
 
 def left(places: Iterable[Path]) -> Iterator[Path]:

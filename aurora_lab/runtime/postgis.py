@@ -157,6 +157,8 @@ def _install(major: int, making: Path, target: Path) -> None:
             f"PostGIS for PostgreSQL {major} is not on this machine yet, and could not be fetched from conda-forge, "
             "which needs the network once: connect to it, and try again"
         )
+        if not building.has_installer():
+            failed = "PostGIS is not on this machine yet, and fetching it needs uv or pip: install uv, and try again"
         if "No space left" in str(error):
             failed = f"the disk of {target.parent} has no room for PostGIS: free 1 GB, and try again"
         raise NotFetchedError(missing if "Cannot solve" in str(error) else failed, error) from error

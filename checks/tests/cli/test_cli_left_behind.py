@@ -49,6 +49,12 @@ building.own_folder = lambda: building.SHARED
 building._installer = lambda: ["sh", "-c", installer]
 sys.exit(daemon.main(["--home", f"{place}/home", "--runtime", "embedded"]))
 """
+SLOW_FORK = """
+import os, time
+
+os.register_at_fork(after_in_parent=lambda: time.sleep(1))
+"""
+"""As on a busy machine: the signal comes while Python runs its fork handlers, whose exceptions it ignores."""
 SECONDS = {"drill": 24.0, "shift": 20.0, "grade": 24.0, "open": 8.0}
 """How long each command takes on a quiet machine until all of it is there; it's ended within that time."""
 LAST_WORDS = {
@@ -169,15 +175,19 @@ def test_a_command_that_was_ended_leaves_nothing(machine: Machine, kind: str, nu
     end_and_go_on(machine, kind, number, 0.8)
 
 
-def test_a_region_that_still_fetches_postgresql_ends_at_once(tmp_path: Path) -> None:
+@pytest.mark.parametrize("before", ["", SLOW_FORK], ids=["waiting", "forking"])
+def test_a_region_that_still_fetches_postgresql_ends_at_once(tmp_path: Path, before: str) -> None:
     note = tmp_path / "note"
-    command = [sys.executable, "-c", FETCHES, str(tmp_path), f"echo $$ >{note}; exec sleep 600"]
+    command = [sys.executable, "-c", before + FETCHES, str(tmp_path), f"echo $$ >{note}; exec sleep 600"]
     with subprocess.Popen(command, stdout=subprocess.DEVNULL) as region:
         installer = psutil.Process(
             int(eventually(lambda: note.exists() and note.read_text(), "it is fetched"))
         )
         region.terminate()
-        assert region.wait(30) == 1
+        try:
+            assert region.wait(30) == 1
+        finally:
+            region.kill()
     eventually(lambda: not alive(installer), "nobody fetches it any more")
     assert not list((tmp_path / "packages").glob(".*.new-*"))
 

@@ -9,7 +9,7 @@ import subprocess
 import sys
 import tempfile
 import zipfile
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -17,7 +17,7 @@ from threading import Thread
 
 import pytest
 
-from aurora_lab.runtime import building, conda_forge
+from aurora_lab.runtime import building, conda_forge, postgis
 from aurora_lab.runtime.base import RuntimeUnavailableError
 
 GLIBC = (2, 17)
@@ -297,3 +297,20 @@ def test_somebody_with_a_home_of_others_has_a_folder(monkeypatch: pytest.MonkeyP
     own.chmod(0o777)
     with pytest.raises(RuntimeUnavailableError, match="XDG_CACHE_HOME"):
         building.own_folder()
+
+
+@pytest.mark.parametrize(
+    "fetch",
+    [lambda: building.build("18.6"), lambda: postgis.provide(18)],
+    ids=["PostgreSQL", "PostGIS"],
+)
+@pytest.mark.usefixtures("place")
+def test_missing_installer_is_not_blamed_on_the_network(
+    monkeypatch: pytest.MonkeyPatch, fetch: Callable[[], object]
+) -> None:
+    monkeypatch.delenv("UV", raising=False)
+    monkeypatch.setenv("PATH", "")
+    monkeypatch.setitem(sys.modules, "pip", None)
+    with pytest.raises(RuntimeUnavailableError, match="uv or pip: install uv") as caught:
+        fetch()
+    assert "network" not in str(caught.value)
