@@ -1,6 +1,6 @@
 """What a program that was written for a released version would miss in the present one.
 
-It compares two surfaces, as `surface.py` beside the checkout prints them. Whatever was offered must be offered still;
+It compares two surfaces, as `releases/surface.py` prints them. Whatever was offered must be offered still;
 what is new breaks nobody, unless somebody who does not know it must give it. Defaults, versions and dependencies may
 change.
 """

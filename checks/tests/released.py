@@ -1,36 +1,54 @@
-"""What released versions offered and stored: a folder for each, beside the checkout."""
+"""The released commits. What each offered is still offered, and a home that it left opens whole.
+
+To add a release, list its commit below, and save what `releases/surface.py` prints in `releases/surfaces/`.
+"""
 
 from __future__ import annotations
 
+import re
 import shutil
 import tarfile
 from collections.abc import Iterator
 from contextlib import contextmanager
-from pathlib import Path
 
 import pytest
 
 from aurora_lab.region.outside import client
 from local_region import LocalRegion, short_folder
+from release_homes import packed_home
 
-ROOT = Path(__file__).resolve().parents[2]
-SHARED = ROOT.parent / "shared"
-RELEASES = ("0f9fba8", "e6aeac2", "361d4cf6")
-"""Commits. What each of them offered is offered still, and a home that it left opens whole."""
+RELEASES = {
+    "0f9fba8": (),
+    "e6aeac2": ("services",),
+    "361d4cf6": ("services", "mysql", "progress"),
+    "0f7fcccb": ("services", "mysql", "progress"),
+}
+"""The released commits, each with the arguments of `releases/fill_home.py` for its home."""
+STORED_FORMATS = (
+    *("aurora_lab/region/store.py", "aurora_lab/region/home.py", "aurora_lab/region/resources/documents.py"),
+    *("aurora_lab/cluster/", "aurora_lab/course/progress.py"),
+    *("checks/tests/release_homes.py", "checks/tests/releases/fill_home.py"),
+)
+"""The code that reads and writes what a home stores."""
 
 
-def released(release: str, name: str) -> Path:
-    """A file that a release left. The test is skipped where these files are not beside the checkout."""
-    found = SHARED / "releases" / release / name
-    if not found.is_file():
-        pytest.skip(f"what releases have left is not beside this checkout: there is no {found}")
-    return found
+def releases_with(feature: str) -> list[str]:
+    return [release for release, features in RELEASES.items() if feature in features]
+
+
+def home_marks() -> list[pytest.MarkDecorator]:
+    """The marks of tests that open homes. Making one takes minutes, so they are left to CI, which always runs them."""
+    return [
+        pytest.mark.user,
+        pytest.mark.ci("homes of earlier releases", unless=STORED_FORMATS, every=1),
+        pytest.mark.timeout(1800),
+    ]
 
 
 @contextmanager
 def opened(release: str) -> Iterator[LocalRegion]:
     """Today's region on a home that a release has left."""
-    packed = released(release, "home.tar.xz")
+    packed = packed_home(release, RELEASES[release])
     folder = short_folder()
     region = LocalRegion(folder / "home")
     try:
@@ -39,8 +57,9 @@ def opened(release: str) -> Iterator[LocalRegion]:
             trust = {"filter": "fully_trusted"} if hasattr(tarfile, "fully_trusted_filter") else {}
             archive.extractall(folder, numeric_owner=True, **trust)
         # As if today's template were another one, which it is after most updates.
-        for template in list((region.home.data / "template").glob("*")):
-            template.rename(template.with_name("17.0-0123456789ab"))
+        for template in list((region.home.data / "template").glob("*-*")):
+            other = re.sub(r"\.\d+-[0-9a-f]{12}", ".0-0123456789ab", template.name)
+            template.rename(template.with_name(other))
         region.start()
         yield region
     finally:

@@ -56,7 +56,7 @@ def test_no_registry_and_no_path_of_a_machine_is_named() -> None:
     named = [
         f"{path.relative_to(ROOT)}:{number}"
         for path in tracked(
-            "*.py", "*.md", "*.toml", "*.ipynb", "*.sh", "*.yml", "*.yaml", "Dockerfile", "run"
+            "*.py", "*.md", "*.json", "*.toml", "*.ipynb", "*.sh", "*.yml", "*.yaml", "Dockerfile", "run"
         )
         for number, line in enumerate(path.read_text(encoding="utf-8").splitlines(), 1)
         if pattern.search(line)
@@ -69,3 +69,15 @@ def test_tests_share_helpers_and_not_each_other() -> None:
     assert [
         path.name for path in tracked("checks/tests/*/*.py") if importing.search(path.read_text("utf-8"))
     ] == []
+
+
+def test_no_test_reads_a_folder_above_the_repository() -> None:
+    """In somebody else's clone, there is nothing."""
+    above_root = re.compile(r"\b(?:ROOT|TOP)(?:\.parents?\b| / [\"']\.\.)")
+    ancestor = re.compile(r"Path\(__file__\)(?:\.resolve\(\))?\.parents\[(\d+)\]")
+    escaping = []
+    for path in tracked("*.py"):
+        text, depth = path.read_text(encoding="utf-8"), len(path.relative_to(ROOT).parts)
+        if above_root.search(text) or any(int(steps) >= depth for steps in ancestor.findall(text)):
+            escaping.append(str(path.relative_to(ROOT)))
+    assert escaping == []

@@ -1,4 +1,4 @@
-"""The home of a region that an older release made opens whole: see `made.py` beside it for what is in it."""
+"""The home of a region that an older release made opens whole: see `fill_home.py` for what is in it."""
 
 from __future__ import annotations
 
@@ -15,17 +15,21 @@ from aurora_lab.region.outside.launchers import AWS_CLI_PLUGIN, lead_aws_cli
 from aurora_lab.runtime.binaries import VARIABLE
 from aurora_lab.runtime.versions import binaries_of
 from local_region import LocalRegion, eventually
-from released import RELEASES, opened
+from released import RELEASES, home_marks, opened
 from running import ran
 
-pytestmark = pytest.mark.user
+pytestmark = home_marks()
 
 
 LATER = "18"
 """What a later release may run by default."""
+WITH_LATER = [
+    pytest.param((release, LATER), marks=pytest.mark.ci("homes with a later PostgreSQL"))
+    for release in RELEASES
+]
 
 
-@pytest.fixture(scope="module", params=[*RELEASES, *((release, LATER) for release in RELEASES)], ids=str)
+@pytest.fixture(scope="module", params=[*RELEASES, *WITH_LATER], ids=str)
 def region(request: pytest.FixtureRequest) -> Iterator[LocalRegion]:
     """Today's region on the home that a release has left, also with another PostgreSQL by default."""
     release, default = request.param if isinstance(request.param, tuple) else (request.param, None)

@@ -15,16 +15,17 @@ import pytest
 from aurora_lab.course.progress import KNOWN, PASSED, SLIPPED, Progress
 from aurora_lab.region.outside.client import endpoint_addresses
 from local_region import LocalRegion, eventually, unique
-from mysql_cluster import mysql_ground
-from released import opened
+from mysql_cluster import mysql_runtime
+from released import home_marks, opened, releases_with
 
-pytestmark = pytest.mark.user
+pytestmark = home_marks()
 COUNT = "SELECT COUNT(*) FROM item"
 
 
-@pytest.fixture(scope="module")
-def region() -> Iterator[LocalRegion]:
-    with mysql_ground(), opened("361d4cf6") as found:
+@pytest.fixture(scope="module", params=releases_with("mysql"))
+def region(request: pytest.FixtureRequest) -> Iterator[LocalRegion]:
+    mysql_runtime()
+    with opened(request.param) as found:
         yield found
 
 

@@ -1,4 +1,4 @@
-"""What surrounds the databases in a home of a later release works on: `made.py` beside it says what is in it."""
+"""What surrounds the databases in a home of a later release works on: `fill_home.py` says what is in it."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from collections.abc import Iterator
 import pytest
 
 from local_region import DEADLINE, LocalRegion, eventually
-from released import opened
+from released import home_marks, opened, releases_with
 
-pytestmark = pytest.mark.user
+pytestmark = home_marks()
 
 
-@pytest.fixture(scope="module", params=["e6aeac2", "361d4cf6"])
+@pytest.fixture(scope="module", params=releases_with("services"))
 def region(request: pytest.FixtureRequest) -> Iterator[LocalRegion]:
     with opened(request.param) as found:
         yield found

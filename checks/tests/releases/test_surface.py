@@ -6,14 +6,16 @@ import json
 import sys
 from collections.abc import Callable
 from copy import deepcopy
+from pathlib import Path
 from typing import Any
 
 import pytest
 
 from breaks import breaks
-from released import RELEASES, SHARED, released
+from released import RELEASES
 from running import ran
 
+HERE = Path(__file__).parent
 Change = Callable[[dict[str, Any]], object]
 
 SURFACE: dict[str, Any] = {
@@ -132,9 +134,12 @@ def test_what_is_a_break(change: Change, said: str) -> None:
     assert said in breaks(SURFACE, after)
 
 
+@pytest.fixture(scope="module")
+def surface() -> dict[str, Any]:
+    return dict(json.loads(ran([sys.executable, HERE / "surface.py"], check=True, timeout=120).stdout))
+
+
 @pytest.mark.parametrize("release", RELEASES)
-def test_all_that_a_release_offered_is_offered_still(release: str) -> None:
-    before = json.loads(released(release, "surface.json").read_text(encoding="utf-8"))
-    program = [sys.executable, str(SHARED / "tools" / "surface.py")]
-    printed = ran(program, check=True, timeout=120).stdout
-    assert breaks(before, json.loads(printed)) == []
+def test_all_that_a_release_offered_is_offered_still(release: str, surface: dict[str, Any]) -> None:
+    before = json.loads((HERE / "surfaces" / f"{release}.json").read_text(encoding="utf-8"))
+    assert breaks(before, surface) == []
