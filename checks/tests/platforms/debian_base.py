@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import os
 import re
 import subprocess
@@ -11,11 +12,13 @@ from pathlib import Path
 
 from running import ran
 
-NAME = "aurora-lab/base-of-tests"
-WANTED = ("python3-venv", "ca-certificates", "tzdata", "passwd", "libc-bin")
+NAME = "aurora-lab/base-of-tests:apt"
+WANTED = ("python3-venv", "ca-certificates", "tzdata", "passwd", "libc-bin", "apt", "mawk")
 """Besides what every Debian has."""
-MADE = ("/etc/ssl/certs/ca-certificates.crt", "/usr/bin/awk")
+MADE = ("/etc/ssl/certs/ca-certificates.crt", "/usr/bin/awk", "/etc/alternatives/awk")
 """Files that packages make when they are installed."""
+SETTINGS = ("/etc/apt", "/etc/pam.d")
+"""This machine's sources of packages, and what installing a package needs."""
 ACCOUNTS = Path("/usr/share/base-passwd")
 """Those of a new Debian."""
 LINKS = ("bin", "sbin", "lib", "lib64")
@@ -34,8 +37,11 @@ def make_base() -> str:
     with subprocess.Popen(["docker", "import", *options, "-", NAME], stdin=subprocess.PIPE) as importing:
         assert importing.stdin is not None
         with tarfile.open(fileobj=importing.stdin, mode="w|") as archive:
-            for path in sorted(_files(_needed())):
+            packages = _needed()
+            settings = {path for folder in SETTINGS for path in Path(folder).rglob("*")}
+            for path in sorted(_files(packages) | settings):
                 archive.add(path, recursive=False)
+            _add_package_database(archive, packages)
             for name in ("passwd", "group"):
                 archive.add(ACCOUNTS / f"{name}.master", f"/etc/{name}")
             for name in LINKS:
@@ -43,6 +49,17 @@ def make_base() -> str:
                     archive.add(f"/{name}")
     assert importing.returncode == 0
     return NAME
+
+
+def _add_package_database(archive: tarfile.TarFile, packages: set[str]) -> None:
+    """Tell dpkg what the image has, so that a Dockerfile can install more."""
+    status = ran(["dpkg-query", "--status", *packages], check=True).stdout.encode()
+    entry = tarfile.TarInfo("var/lib/dpkg/status")
+    entry.size = len(status)
+    archive.addfile(entry, io.BytesIO(status))
+    for file in Path("/var/lib/dpkg/info").iterdir():
+        if file.name == "format" or file.stem.partition(":")[0] in packages:
+            archive.add(file)
 
 
 def _needed() -> set[str]:

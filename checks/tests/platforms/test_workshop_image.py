@@ -1,0 +1,73 @@
+"""The learner's image, built and run without a network: it has all that lessons fetch on first use."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from debian_base import make_base
+
+from running import ran
+
+ROOT = Path(__file__).resolve().parents[3]
+IMAGE = "aurora-lab/workshop-of-tests"
+POSTGIS = """
+aurora-lab start --runtime embedded >&2
+eval "$(aurora-lab env --shell bash)"
+export PGPASSWORD=correct-horse-9
+for major in 17 18; do
+    aws rds create-db-cluster --db-cluster-identifier map$major --engine aurora-postgresql --engine-version $major \
+        --master-username teacher --master-user-password $PGPASSWORD >&2
+    aws rds create-db-instance --db-instance-identifier map$major-1 --db-cluster-identifier map$major \
+        --engine aurora-postgresql --db-instance-class db.r6g.large >&2
+    aws rds wait db-instance-available --db-instance-identifier map$major-1
+    aurora-lab psql map$major -- -qAt -c "CREATE EXTENSION postgis" \
+        -c "SELECT ST_Distance(ST_Point(0, 0), ST_Point(3, 4))"
+done
+"""
+
+pytestmark = [pytest.mark.containers, pytest.mark.timeout(2400)]
+
+
+@pytest.fixture(scope="module", autouse=True)
+def image(no_engine: str | None) -> Iterator[None]:
+    if no_engine:
+        pytest.skip(f"containers cannot run here: {no_engine}")
+    if shutil.which("dpkg-query") is None:
+        pytest.skip("dpkg is not installed, and the base image is made of Debian's packages")
+    options = ["--build-arg", f"BASE={make_base()}", "--tag", IMAGE, "--file", "docker/workshop/Dockerfile"]
+    built = ran(["docker", "build", *options, "."], cwd=ROOT, timeout=2000)
+    assert built.returncode == 0, (built.stdout + built.stderr)[-5000:]
+    yield
+    ran(["docker", "rmi", "--no-prune", IMAGE])
+
+
+def run_offline(script: str) -> str:
+    """The output of a script that the image's user runs."""
+    options = ["--rm", "--network", "none", "--volume", f"{ROOT / 'solutions'}:/solutions:ro"]
+    done = ran(["docker", "run", *options, IMAGE, "bash", "-ec", script], timeout=1500)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+def test_nothing_is_left_to_download() -> None:
+    lines = run_offline("python -m aurora_lab.runtime.prefetch").splitlines()
+    assert {line.split()[0] for line in lines if line.endswith(" is here")} == {
+        "PostgreSQL",
+        "MySQL",
+        "PostGIS",
+    }
+
+
+def test_postgis_works() -> None:
+    assert run_offline(POSTGIS).split() == ["5", "5"]
+
+
+def test_mysql_lesson_earns_all_points() -> None:
+    script = "aurora-lab grade --cell-seconds 180 --report grades /solutions/18_*.ipynb >&2; cat grades/grades.json"
+    (graded,) = json.loads(run_offline(script))
+    assert [(item["item"], item["seen"]) for item in graded["exercises"] if not item["passed"]] == []
+    assert graded["points"] == graded["of"] > 0
