@@ -2,10 +2,12 @@
 
 With `unless="aurora_lab/cluster/"`, or several such names, a test is left out only while nothing there is changed.
 Each `.ci/run` runs one share of these tests. With `every=1` a test is in every run, with `every=3` in every third.
+Tests with the mark `root` or `not_root` are left out for a user who can't run them; CI runs as both.
 """
 
 from __future__ import annotations
 
+import os
 import re
 from collections import Counter, defaultdict
 
@@ -33,14 +35,14 @@ def mark_containers(items: list[pytest.Item]) -> None:
 
 def leave_out(config: pytest.Config, items: list[pytest.Item], but_share: str | None = None) -> None:
     """Take the tests with the mark `ci` out of `items`, but for one share of them, and note what they prove."""
-    config.stash[LEFT_OUT] = found = Counter[str]()
-    if not left_to_ci(config):
-        return
-    marks = {item: mark for item in items if (mark := item.get_closest_marker("ci"))}
-    others = _not_in_share(marks, but_share) if but_share else marks
-    left = {item for item in others if not _is_worked_on(marks[item])}
+    other, what = ("not_root", "an ordinary user") if os.geteuid() == 0 else ("root", "root")
+    left = {item: f"what only {what} can run" for item in items if item.get_closest_marker(other)}
+    if left_to_ci(config):
+        marks = {item: mark for item in items if (mark := item.get_closest_marker("ci"))}
+        others = _not_in_share(marks, but_share) if but_share else marks
+        left |= {item: str(marks[item].args[0]) for item in others if not _is_worked_on(marks[item])}
+    config.stash[LEFT_OUT] = Counter(left.values())
     if left:
-        found.update(str(marks[item].args[0]) for item in left)
         config.hook.pytest_deselected(items=list(left))
         items[:] = [item for item in items if item not in left]
 

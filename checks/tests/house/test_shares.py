@@ -64,17 +64,17 @@ def test_what_is_no_share_is_refused_in_a_sentence(text: str) -> None:
 
 
 class MarkedItem:
-    """A test with the mark `ci` that shares no fixture."""
+    """A test with one mark that shares no fixture."""
 
     fixturenames = ()
     _fixtureinfo = SimpleNamespace(name2fixturedefs={})
 
-    def __init__(self, nodeid: str, **options: int) -> None:
+    def __init__(self, nodeid: str, mark: str = "ci", **options: int) -> None:
         self.nodeid = nodeid
-        self.mark = pytest.mark.ci("slow", **options).mark
+        self.mark = getattr(pytest.mark, mark)("slow", **options).mark
 
-    def get_closest_marker(self, _name: str) -> pytest.Mark:
-        return self.mark
+    def get_closest_marker(self, name: str) -> pytest.Mark | None:
+        return self.mark if name == self.mark.name else None
 
 
 def selected(items: list[Any], share: str | None) -> list[str]:
@@ -95,3 +95,9 @@ def test_every_sets_how_often_ci_runs_a_test() -> None:
     assert runs == {"always": 30, "often": 10, "seldom": 1}
     assert selected(items, "1/1") == ["always", "often", "seldom"]
     assert selected(items, None) == []
+
+
+@pytest.mark.parametrize(("user", "kept"), [(0, "root"), (1000, "not_root")])
+def test_user_runs_only_what_they_can(monkeypatch: pytest.MonkeyPatch, user: int, kept: str) -> None:
+    monkeypatch.setattr("os.geteuid", lambda: user)
+    assert selected([MarkedItem(mark, mark) for mark in ("root", "not_root")], None) == [kept]

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 import shutil
 import subprocess
@@ -282,10 +281,9 @@ def test_neither_settings_about_environments_nor_its_own_python_stop_pip(
 
 
 @pytest.mark.user
+@pytest.mark.not_root
 def test_somebody_with_a_home_of_others_has_a_folder(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     """As `su` and containers leave it."""
-    if os.geteuid() == 0:
-        pytest.skip("root may enter everybody's home; an ordinary user's run tests this")
     closed = tmp_path / "home"
     closed.mkdir(mode=0)
     monkeypatch.setenv("HOME", str(closed))
