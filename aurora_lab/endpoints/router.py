@@ -187,6 +187,18 @@ class Router:
             return {}
         return asyncio.run_coroutine_threadsafe(look(), self._loop).result(ANSWER_SECONDS * crowd())
 
+    def redirects(self) -> dict[str, tuple[int, int]]:
+        """MySQL's endpoints without an address of their own: the port that clients ask for, and the endpoint's own."""
+        records = self._resolver.zone.records()
+        return {
+            name: (record.port, port)
+            for name, (address, port) in self.doors().items()
+            if (record := records.get(name))
+            and record.greets
+            and record.port
+            and address == self._own_door()[0]
+        }
+
     def statistics(self) -> Statistics:
         """The router's statistics. May be called from any thread while the router runs."""
         with self._lock:

@@ -13,6 +13,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from aurora_lab.programs.redirects import endpoint_redirects, redirected
 from aurora_lab.region.home import Home, default_home
 from aurora_lab.region.outside.client import RegionError, endpoint_addresses
 
@@ -39,7 +40,9 @@ def by_address(arguments: Sequence[str], addresses: Mapping[str, str]) -> list[s
 def main() -> None:
     program, *arguments = sys.argv[1:]
     with suppress(RegionError):
-        arguments = by_address(arguments, endpoint_addresses(Home(default_home())))
+        home = Home(default_home())
+        arguments = redirected(arguments, endpoint_redirects(home), os.environ)
+        arguments = by_address(arguments, endpoint_addresses(home))
     os.execv(program, [program, *arguments])
 
 

@@ -7,11 +7,14 @@ the name, which no DNS knows.
 from __future__ import annotations
 
 import socket
+from contextlib import suppress
 from typing import Any
 
+from aurora_lab.endpoints.addresses import LOOPBACK
 from aurora_lab.endpoints.names import DOMAIN, DSQL_DOMAIN, normal
+from aurora_lab.programs.redirects import endpoint_redirects
 from aurora_lab.region.home import Home, RegionInfo
-from aurora_lab.region.outside.client import endpoint_addresses
+from aurora_lab.region.outside.client import RegionError, endpoint_addresses
 
 ENDINGS = (f".{DOMAIN}", f".{DSQL_DOMAIN}")
 ASK_SECONDS = 5.0
@@ -30,7 +33,17 @@ class LocalNames:
         self._known: dict[str, str] = {}
 
     def __call__(self, host: Any, port: Any, *how: Any, **more: Any) -> Any:
-        return self._others(self._address(host) or host, port, *how, **more)
+        address = self._address(host)
+        if address == LOOPBACK:
+            port = self._own_port(normal(host), port)
+        return self._others(address or host, port, *how, **more)
+
+    def _own_port(self, name: str, port: Any) -> Any:
+        """The port that stands for an endpoint on a shared address. Not cached: a new cluster gets other ones."""
+        with suppress(RegionError):
+            if (ports := endpoint_redirects(self.home, ASK_SECONDS).get(name)) and str(port) == str(ports[0]):
+                return ports[1]
+        return port
 
     def _address(self, host: Any) -> str | None:
         """The address of one of the region's endpoints; None for any other name."""

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 import pytest
 from xdist.scheduler import LoadFileScheduling
 
-LESSON = re.compile(r"/(test_lessons|test_slips|test_course_alone)\.py::.*\[(\d\d)")
+LESSON = re.compile(r"/(test_lessons|test_slips|test_course_alone|test_macos)\.py::.*\[(\d\d)")
 """A test about one lesson. In `test_lessons.py`, all that are about the same one look at the same runs of its notebook;
 the other file has too many for one share of CI.
 """

@@ -21,7 +21,7 @@ from running import ran
 
 ROOT = Path(__file__).resolve().parents[3]
 PRETEND = Path(__file__).with_name("pretend_macos.py")
-LESSONS = ("00", "01", "05", "08")
+LESSONS = [path.name[:2] for path in sorted((ROOT / "solutions").glob("[0-9][0-9]_*.ipynb"))]
 
 pytestmark = [
     pytest.mark.ci("lessons on a Mac"),
@@ -103,12 +103,12 @@ def test_a_region_runs_in_a_folder_as_macos_names_it(mac: dict[str, str]) -> Non
     typed(mac, "aurora-lab", "stop")
 
 
-def test_solved_lessons_earn_all_their_points(mac: dict[str, str]) -> None:
-    notebooks = [str(path) for number in LESSONS for path in (ROOT / "solutions").glob(f"{number}_*.ipynb")]
-    assert len(notebooks) == len(LESSONS)
-    report = Path(mac["HOME"]) / "grades"
-    options = ("--runtime", "embedded", "--jobs", "2", "--cell-seconds", "90", "--report", str(report))
-    typed(mac, "aurora-lab", "grade", *options, *notebooks, seconds=1400)
+@pytest.mark.parametrize("lesson", LESSONS)
+def test_solved_lesson_earns_all_its_points(mac: dict[str, str], lesson: str) -> None:
+    (notebook,) = (ROOT / "solutions").glob(f"{lesson}_*.ipynb")
+    report = Path(mac["HOME"]) / f"grades-{lesson}"
+    options = ("--runtime", "embedded", "--cell-seconds", "180", "--report", str(report))
+    typed(mac, "aurora-lab", "grade", *options, str(notebook), seconds=1400)
     graded = json.loads((report / "grades.json").read_text())
     lost = [
         (item["item"], item["seen"], item["cells"])
@@ -117,5 +117,5 @@ def test_solved_lessons_earn_all_their_points(mac: dict[str, str]) -> None:
         if not item["passed"]
     ]
     assert not lost
-    assert [item["lesson"] for item in graded] == list(LESSONS)
+    assert [item["lesson"] for item in graded] == [lesson]
     assert all(item["points"] == item["of"] > 0 for item in graded)

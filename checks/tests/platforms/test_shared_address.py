@@ -1,0 +1,76 @@
+"""MySQL's clients reach the endpoint that they name where there is only 127.0.0.1, as on macOS."""
+
+from __future__ import annotations
+
+import errno
+import socket
+from pathlib import Path
+
+import pytest
+
+from aurora_lab.endpoints import addresses, names
+from aurora_lab.endpoints.certificates import Authority
+from aurora_lab.endpoints.dns import Record, Resolver, Zone
+from aurora_lab.endpoints.router import Router
+from aurora_lab.programs import local_names
+from aurora_lab.programs.redirects import redirected
+from aurora_lab.region.home import Home, RegionInfo
+
+DNS_ID, REGION = "c7tj4example", "us-west-2"
+WRITER = names.cluster_endpoint("school", DNS_ID, REGION)
+READER = names.reader_endpoint("school", DNS_ID, REGION)
+POSTGRESQL = names.cluster_endpoint("shop", DNS_ID, REGION)
+
+
+@pytest.mark.parametrize(
+    ("typed", "variable", "expected"),
+    [
+        ("-h db -u teacher", "", "-h db -u teacher --port=50000"),
+        ("-hDB school", "3306", "-hDB school --port=50000"),
+        ("--host=db -P 3306", "1", "--host=db -P 3306 --port=50000"),
+        ("--host db --port=3306 -- school", "", "--host db --port=3306 --port=50000 -- school"),
+        ("-h db -P3307", "3306", "-h db -P3307"),
+        ("-h db", "3307", "-h db"),
+        ("-h other db", "", "-h other db"),
+    ],
+)
+def test_mysql_gets_the_endpoints_own_port(typed: str, variable: str, expected: str) -> None:
+    environment = {"MYSQL_TCP_PORT": variable} if variable else {}
+    assert redirected(typed.split(), {"db": (3306, 50000)}, environment) == expected.split()
+
+
+def test_python_resolves_the_public_port_to_the_current_own_one(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    home, redirects = Home(tmp_path), {READER: (3306, 50000)}
+    home.write_info(RegionInfo(1, 4566, "127.0.0.1", 5432, "token", REGION, "embedded"))
+    monkeypatch.setattr(local_names, "endpoint_addresses", lambda *_: {READER: "127.0.0.1"})
+    monkeypatch.setattr(local_names, "endpoint_redirects", lambda *_: redirects)
+    resolve = local_names.LocalNames(home, lambda host, port: (host, port))
+    assert resolve(READER, 3306) == ("127.0.0.1", 50000)
+    assert resolve(READER, 3307) == ("127.0.0.1", 3307)
+    redirects[READER] = (3306, 50001)
+    assert resolve(READER, "3306") == ("127.0.0.1", 50001)
+
+
+def test_router_redirects_only_mysql_endpoints(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    usual = addresses.listen
+
+    def listen(host: str, port: int) -> socket.socket:
+        if host != "127.0.0.1":
+            raise OSError(errno.EADDRNOTAVAIL, "Can't assign requested address")
+        return usual(host, port)
+
+    monkeypatch.setattr(addresses, "listen", listen)
+    authority, zone = Authority(tmp_path, DNS_ID, REGION), Zone()
+    authority.ensure()
+    mysql = {name: Record(name, (), port=3306, greets=True) for name in (WRITER, READER)}
+    zone.replace({**mysql, POSTGRESQL: Record(POSTGRESQL, ())})
+    router = Router(Resolver(zone, lambda: 0.0), list, authority.certificate, authority.key)
+    router.start()
+    try:
+        doors = router.doors()
+        assert router.redirects() == {name: (3306, doors[name][1]) for name in mysql}
+        assert doors[WRITER] != doors[READER]
+    finally:
+        router.close()
