@@ -11,10 +11,9 @@ sink at once, in the common case without any change to what is watched:
 What it costs
 -------------
 
-Each message takes two system calls and a wait, and each answer has two more processes to wake. One client
-that only runs `SELECT` by key gets 0.68 to 0.77 of its rate without the router (two processors, a virtual
-machine). Seven tenths of the pump's time are the system's: a relay in C, written for comparison, reached 0.75
-to 0.80. Blocking threads, `splice`, spinning and another congestion control were no better.
+Each message takes two system calls and a wait, and each answer has two more processes to wake. On Linux, the
+common case runs in C (`runtime/relay`), so nearly all of the time is the system's: `aurora-lab bench --only router`
+measures it. Blocking threads, `splice`, spinning and another congestion control were no better.
 
 Rules
 -----
@@ -47,7 +46,10 @@ from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
+
+if TYPE_CHECKING:
+    from aurora_lab.runtime.relay import Relay
 
 # Waits for many sockets: with epoll if there is one, otherwise with `selectors`.
 #
@@ -81,6 +83,7 @@ class EpollPoller:
         self._epoll = select.epoll()
         # A bound method of the C object, so that no Python code runs between the pump and the system call.
         self.wait = self._epoll.poll
+        self.fileno = self._epoll.fileno
         assert (READ, WRITE) == (select.EPOLLIN, select.EPOLLOUT)
 
     def watch(self, fd: int, before: int, wanted: int) -> None:
@@ -187,13 +190,20 @@ class Flow:
 class Pump:
     """Moves the bytes of the connections that it is given. Its methods are for the thread that runs it."""
 
-    def __init__(self, poller: Callable[[], Poller] = new_poller) -> None:
+    def __init__(self, poller: Callable[[], Poller] = new_poller, *, native: bool = False) -> None:
+        """With `native`, the common case runs in C where that is possible."""
         self._poller = poller()
         self._flows: dict[int, Flow] = {}
         self._buffer = bytearray(BUFFER)
         self._view = memoryview(self._buffer)
         self._open: Counter[str] = Counter()
         self._abandoned: dict[str, list[socket.socket]] = {}
+        self._relay: Relay | None = None
+        if native and isinstance(self._poller, EpollPoller):
+            with suppress(ImportError, OSError):  # a Python without ctypes, or another processor
+                from aurora_lab.runtime import relay  # noqa: PLC0415 - only the pump's own process needs it
+
+                self._relay = relay.Relay(self._poller.fileno(), self._buffer)
 
     def add(self, client: socket.socket, server: socket.socket, label: str) -> None:
         """Take over two connected, non-blocking sockets. The connection is counted under `label`."""
@@ -203,6 +213,8 @@ class Pump:
         self._open[label] += 1
         for flow in (up, down):
             self._flows[flow.fd] = flow
+            if self._relay:
+                self._relay.route(flow.fd, flow.back.fd)
             self._watch(flow)
 
     def open(self) -> Counter[str]:
@@ -228,7 +240,8 @@ class Pump:
 
     def run(self, door: socket.socket, answer: Callable[[], bool]) -> None:
         """Move bytes, and call `answer` when `door` is readable, until it returns False. Then close all."""
-        at_door, wait, flows = door.fileno(), self._poller.wait, self._flows
+        at_door, flows = door.fileno(), self._flows
+        wait = self._relay_and_wait if self._relay else self._poller.wait
         buffer, view = self._buffer, self._view
         self._poller.watch(at_door, 0, READ)
         going = True
@@ -254,14 +267,31 @@ class Pump:
                         if sent != count or not count:
                             self._keep(flow, count, sent)
                 except Exception:
-                    # An error in one connection must not end all others.
-                    log.exception("A connection to %s ended by an error of the router.", flow.label)
-                    self._close(flow)
+                    self._close_after_bug(flow)
             if knocked:
                 going = answer()
         for flow in list(flows.values()):
             self._close(flow)
         self._poller.close()
+
+    def _relay_and_wait(self) -> list[tuple[int, int]]:
+        assert self._relay is not None
+        events, incomplete = self._relay.run()
+        if incomplete:
+            flow = self._flows[incomplete.source]
+            try:
+                if incomplete.error:
+                    self._fail(flow, incomplete.received, incomplete.error)
+                else:
+                    self._keep(flow, incomplete.received, incomplete.sent)
+            except Exception:
+                self._close_after_bug(flow)
+        return events
+
+    def _close_after_bug(self, flow: Flow) -> None:
+        """An error in one connection must not end all others."""
+        log.exception("A connection to %s ended by an error of the router.", flow.label)
+        self._close(flow)
 
     def _watch(self, flow: Flow) -> None:
         if (wanted := flow.wanted) != flow.watched:
@@ -337,6 +367,8 @@ class Pump:
                 return
             if one.watched:
                 self._poller.watch(one.fd, one.watched, 0)
+            if self._relay:
+                self._relay.route(one.fd, 0)
             one.source.close()
             if one.counts:
                 self._uncount(one)
@@ -529,7 +561,7 @@ def new_pump() -> PumpThread | PumpProcess:
 
 def serve(line: socket.socket) -> None:
     """Pump the connections that the region sends, until it ends."""
-    pump = Pump()
+    pump = Pump(native=True)
 
     def answer() -> bool:
         message, numbers, _, _ = socket.recv_fds(line, LONGEST, 2)

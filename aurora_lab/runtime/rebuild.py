@@ -20,7 +20,7 @@ from pathlib import Path
 
 import click
 
-from aurora_lab.runtime import building, rdsutils
+from aurora_lab.runtime import building, rdsutils, relay
 from aurora_lab.runtime.base import RuntimeUnavailableError
 from aurora_lab.runtime.mysql import build as mysql_build
 from aurora_lab.runtime.mysql.libraries import COMPILED
@@ -37,7 +37,7 @@ HEADERS_PLATFORM = "x86_64-manylinux_2_39"
 
 
 def checked_in() -> list[Path]:
-    return sorted([*rdsutils.FOLDER.glob("*.so"), *COMPILED.glob("*.so")])
+    return sorted([*rdsutils.FOLDER.glob("*.so"), *COMPILED.glob("*.so"), *relay.FOLDER.glob("*.so")])
 
 
 def build_all(folder: Path) -> dict[Path, bytes]:
@@ -48,6 +48,9 @@ def build_all(folder: Path) -> dict[Path, bytes]:
     for major in rdsutils.MAJORS:
         files = rdsutils_build.build(zig, major, _fetch_headers(major, folder), output)
         built |= {rdsutils.FOLDER / file.name: file for file in files}
+    for system, triple in mysql_build.TARGETS.items():
+        file = built[relay.FOLDER / f"{system}.so"] = output / f"{system}.so"
+        zig(["cc", f"--target={triple}", *mysql_build.OPTIONS, "-o", str(file), "relay.c"], relay.FOLDER)
     return {target: file.read_bytes() for target, file in built.items()}
 
 

@@ -20,6 +20,7 @@ import pytest
 
 from aurora_lab.endpoints.pump import BUFFER, EpollPoller, PumpProcess, PumpThread, SelectorPoller
 from aurora_lab.endpoints.router import raise_file_limit
+from aurora_lab.runtime import relay
 from waiting import eventually
 
 SMALL = 64 * 1024
@@ -376,3 +377,13 @@ def test_a_server_that_vanishes_leaves_its_clients_waiting(pair: Joined) -> None
     pair.client.settimeout(10)
     with pytest.raises(ConnectionError):
         pair.client.recv(1)
+
+
+def test_the_pump_process_forwards_in_c() -> None:
+    pump = made("process")
+    (client, near), (far, server) = tcp_pair(), tcp_pair()
+    with client, server, contextlib.closing(pump):
+        pump.add(near, far, "writer")
+        client.sendall(b"ping")
+        assert server.recv(4) == b"ping"
+        assert any(Path(each.path).parent == relay.FOLDER for each in psutil.Process(pump.pid).memory_maps())

@@ -16,8 +16,8 @@ ABSOLUTE_PATH = re.compile(rb"(?<=\0)(?!/proc/self/)(?:-I)?(?:/[\w.+-]{2,}){2,}"
 SOURCE_FILE = re.compile(rb"[\w./+-]*/[\w.+-]+\.[cho](?=\0)")
 
 
-def test_eight_libraries_are_checked_in() -> None:
-    assert len(rebuild.checked_in()) == 8
+def test_ten_libraries_are_checked_in() -> None:
+    assert len(rebuild.checked_in()) == 10
 
 
 @pytest.mark.parametrize("library", rebuild.checked_in(), ids=lambda file: file.name)
