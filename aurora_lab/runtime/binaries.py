@@ -144,10 +144,8 @@ def usable(candidate: Candidate) -> Binaries:
 
 def _advice(system: str = sys.platform) -> str:
     if system == "darwin":
-        return (
-            "Connect to the network and try again; on a macOS older than 15 run `brew install postgresql@17`"
-        )
-    return "Connect to the network and try again"
+        return f"{building.advice()}; on a macOS older than 15 run `brew install postgresql@17`"
+    return building.advice()
 
 
 def client_bin() -> Path:

@@ -303,10 +303,9 @@ def compile_packages() -> None:
     """Write missing bytecode, if that's allowed."""
     # Not by `compileall` in this process: the pool that it makes would outlive it if it's killed.
     compiling = [
-        subprocess.Popen(
+        owned.popen(
             [*PYTHON, "-m", "compileall", "-qq", str(folder)],
             stdin=subprocess.DEVNULL,
-            preexec_fn=owned.end_with_this_thread(),  # noqa: PLW1509 - one call of the C library, found before
         )
         for name in PACKAGES
         if (folder := _without_bytecode(name)) is not None

@@ -54,7 +54,7 @@ class Program:
     def start(self) -> None:
         """Raises OSError if there is no such program."""
         self._lines.clear()
-        self._process = subprocess.Popen(
+        self._process = owned.popen(
             self._command,
             env={**self._environment, **owned.environment()},
             stdin=subprocess.DEVNULL,
@@ -64,7 +64,6 @@ class Program:
             encoding="utf-8",
             errors="replace",
             start_new_session=True,
-            preexec_fn=owned.end_with_this_thread(),  # noqa: PLW1509 - one call of the C library, found before
         )
         self._note = owned.note_group(self._process.pid)
         self._reader = threading.Thread(target=self._read, args=(self._process.stdout,), daemon=True)

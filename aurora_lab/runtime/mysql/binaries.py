@@ -95,7 +95,7 @@ def binaries_of(version: str) -> Binaries:
             reasons.append(f"{folder} has MySQL {found.version}")
     raise RuntimeUnavailableError(
         f"Aurora MySQL needs MySQL {major(version)}, which isn't on this machine ({'; '.join(reasons)}). "
-        f"Connect to the network and try again, or install one and set {VARIABLE} to the folder of `mysqld`."
+        f"{building.advice()}, or install one and set {VARIABLE} to the folder of `mysqld`."
     )
 
 
@@ -148,7 +148,12 @@ def is_here(version: str) -> bool:
 
 
 def _place(version: str) -> Path:
-    folder = building.own_folder()
+    """Where a version is, or else where it is fetched to. All users share what root has fetched, as in an image."""
+    own, shared = (_place_in(folder, version) for folder in (building.own_folder(), building.SHARED))
+    return shared if not own.is_dir() and os.access(shared, os.R_OK | os.X_OK) else own
+
+
+def _place_in(folder: Path, version: str) -> Path:
     # conda's packages have the path of their folder written into them.
     return (
         folder

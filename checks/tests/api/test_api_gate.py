@@ -5,7 +5,6 @@ from __future__ import annotations
 import http.client
 import http.server
 import json
-import os
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -252,7 +251,7 @@ def as_user(number: int, server: HttpServer) -> str:
     return printed_by(number, ASK, str(server.port), authorization("iam"))
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can be another user")
+@pytest.mark.root
 def test_another_user_of_the_machine_gets_no_answer(monkeypatch: pytest.MonkeyPatch) -> None:
     with serving({}) as server:
         refused = as_user(4711, server)

@@ -142,7 +142,8 @@ def test_ctrl_c_ends_it_with_one_sentence_and_a_second_start_is_found_at_the_sam
     assert region.calls == []
 
 
-@pytest.mark.skipif(os.name == "nt" or os.geteuid() != 0, reason="only root can become an ordinary user")
+@pytest.mark.root
+@pytest.mark.ci("another user runs this checkout", every=1)
 def test_an_ordinary_user_without_a_home_folder(region: StandIn, home: Home, tmp_path: Path) -> None:
     nobody = pwd.getpwnam("nobody").pw_uid
     skip_unless_let_in(Path(sys.executable).resolve())

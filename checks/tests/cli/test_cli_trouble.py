@@ -75,6 +75,7 @@ def test_a_region_with_clusters_starts_with_little_room_left(
     assert started == [home.folder]
 
 
+@pytest.mark.root
 def test_a_disk_that_is_really_full(run: Run) -> None:
     with small_disk(0.0625) as disk:
         fill(disk)

@@ -309,9 +309,8 @@ def _named(argument: str) -> list[psutil.Process]:
     return [item for item in found if item.ppid() not in {other.pid for other in found}]
 
 
+@pytest.mark.root
 def test_what_is_held_in_memory_is_limited_and_nobody_elses(tmp_path: Path) -> None:
-    if os.geteuid() != 0:
-        pytest.skip("only root can hold a region in memory")
     program = """
         import os, sys
         from pathlib import Path

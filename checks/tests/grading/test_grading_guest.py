@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from contextlib import closing
 
 import pytest
@@ -19,7 +18,8 @@ from aurora_lab.course.places import find_places
 ASK = "import boto3; assert boto3.client('rds').describe_db_clusters()['DBClusters'] == []"
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can change to another user")
+@pytest.mark.root
+@pytest.mark.ci("another user runs this checkout", every=1)
 def test_another_user_without_namespaces_is_the_regions_guest(shared: Shared) -> None:
     skip_unless_let_in()
     lesson = load_lesson(find_places().check_file("00"))

@@ -56,15 +56,15 @@ pathlib.Path(sys.argv[1]).write_text(json.dumps(seen))
 """
 
 
-@pytest.fixture(
-    params=[
-        "limits",
-        "user",
-        "limits forked",
-        "user forked",
-        pytest.param("container", marks=pytest.mark.containers),
-    ]
-)
+WITH_BRIDGE = [
+    pytest.param("user", marks=pytest.mark.root),
+    pytest.param("user forked", marks=pytest.mark.root),
+    pytest.param("container", marks=pytest.mark.containers),
+]
+"""The levels with a network of their own."""
+
+
+@pytest.fixture(params=["limits", "limits forked", *WITH_BRIDGE])
 def sandbox(request: pytest.FixtureRequest) -> Iterator[Sandbox]:
     level, _, forked = request.param.partition(" ")
     if level == "container" and (why := request.getfixturevalue("no_engine")):
@@ -195,10 +195,11 @@ def test_what_ended_a_kernel_is_said(sandbox: Sandbox, folder: Path, script: str
         kernel.end()
 
 
+@pytest.mark.parametrize("sandbox", WITH_BRIDGE, indirect=True)
 def test_a_door_on_all_addresses_leads_only_to_endpoints(sandbox: Sandbox, folder: Path) -> None:
     """MySQL's endpoints have addresses of their own, and the grader's machine may have a MySQL on the same port."""
     if not sandbox.own_network:
-        pytest.skip("this level has no bridge")
+        pytest.skip("this machine allows no network namespaces")
     with closing(Speaker("region")) as region, closing(Speaker("other")) as other:
         doors = [(EVERYWHERE, region.port), (EVERYWHERE, other.port)]
         out = folder / "share" / "seen.json"
@@ -214,9 +215,10 @@ def test_a_door_on_all_addresses_leads_only_to_endpoints(sandbox: Sandbox, folde
     assert (seen["region"], seen["other"]) == ("region", "")
 
 
+@pytest.mark.parametrize("sandbox", WITH_BRIDGE, indirect=True)
 def test_a_kernel_ends_with_its_grader(sandbox: Sandbox, folder: Path) -> None:
     if not sandbox.own_network:
-        pytest.skip("this level has no bridge; its keeper waits for the end of its input")
+        pytest.skip("this machine allows no network namespaces")
     with closing(Speaker("region")) as region:
         bridge = Bridge(folder / "b", [("127.0.0.1", region.port)])
         doors = [("127.0.0.1", region.port)]
@@ -237,7 +239,7 @@ def test_an_unknown_level_is_refused() -> None:
         choose("cellar")
 
 
-@pytest.mark.skipif(os.geteuid() == 0, reason="root can change to another user")
+@pytest.mark.not_root
 def test_an_ordinary_user_cannot_be_another() -> None:
     with pytest.raises(SandboxError, match="only root"):
         choose("user")

@@ -26,9 +26,8 @@ def shown(region: LocalRegion) -> dict[str, Any]:
     return dict(cluster)
 
 
-@pytest.mark.skipif(
-    shutil.which("mount") is None or os.geteuid() != 0, reason="only root may mount a small disk"
-)
+@pytest.mark.root
+@pytest.mark.skipif(shutil.which("mount") is None, reason="mount is not installed")
 def test_a_full_disk_is_named_and_all_comes_back_when_there_is_room() -> None:
     with small_disk(400) as disk:
         region = LocalRegion(disk / "home", templates=template_folder())

@@ -81,7 +81,7 @@ def without_secrets(name: str) -> bool:
     return name == "aws-config" or (name.startswith("certificates/") and name.endswith((".crt", ".pem")))
 
 
-@pytest.mark.skipif(not ROOT, reason="only root can be another user")
+@pytest.mark.root
 def test_a_neighbour_reads_nothing_of_a_region_at_work() -> None:
     with local_region() as region:
         name = region.cluster()
@@ -143,7 +143,7 @@ def test_in_a_folder_with_other_things_only_the_regions_own_are_closed() -> None
         shutil.rmtree(folder)
 
 
-@pytest.mark.skipif(not ROOT or not Path("/dev/shm").is_dir(), reason="only root can be another user")
+@pytest.mark.root
 def test_memory_that_a_neighbour_has_taken_first_is_not_used(monkeypatch: pytest.MonkeyPatch) -> None:
     folder = short_folder()
     taken = folder / f"aurora-lab-{os.geteuid()}"

@@ -49,6 +49,7 @@ def test_a_home_that_is_a_file() -> None:
         shutil.rmtree(folder)
 
 
+@pytest.mark.root
 def test_a_disk_that_is_full() -> None:
     """SQLite and PostgreSQL on a disk with no room, which /dev/full cannot show: a tiny tmpfs can."""
     with small_disk(3) as disk, pytest.raises(RegionError) as caught:

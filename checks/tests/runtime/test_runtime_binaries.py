@@ -54,7 +54,7 @@ def test_a_folder_that_was_named_is_taken(monkeypatch: pytest.MonkeyPatch, serve
     assert (found.version, found.major, found.source) == ("18.1", 18, "$AURORA_LAB_PG_BIN")
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root has folders that the servers' user cannot reach")
+@pytest.mark.root
 def test_a_named_folder_that_only_root_can_enter_is_refused(
     monkeypatch: pytest.MonkeyPatch, server_folder: Path
 ) -> None:

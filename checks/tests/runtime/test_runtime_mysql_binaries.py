@@ -84,3 +84,15 @@ def test_a_cluster_is_refused_if_the_named_folder_is_of_no_use(
         monkeypatch.setenv(binaries.VARIABLE, str(folder))
         with pytest.raises(AwsError, match=f"{why}.* Start the region with another {binaries.VARIABLE}"):
             AuroraMySql().installed(NO_POSTGRESQL, None)
+
+
+def test_user_finds_what_root_has_fetched(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    """As in the learner's image, which can't fetch anything."""
+    monkeypatch.delenv(binaries.VARIABLE, raising=False)
+    monkeypatch.setattr(binaries.building, "own_folder", lambda: tmp_path / "own")
+    monkeypatch.setattr(binaries.building, "SHARED", tmp_path / "root")
+    version = binaries.default_version()
+    assert binaries._place(version).is_relative_to(tmp_path / "own")
+    binaries._place_in(tmp_path / "root", version).mkdir(parents=True)
+    assert binaries.is_here(version)
+    assert binaries._place(version).is_relative_to(tmp_path / "root")

@@ -271,6 +271,7 @@ def test_a_busy_engine_is_asked_again_to_pause_a_server(tmp_path: Path) -> None:
         ContainerServer(BusyEngine(refusals=100), spec, "id", in_sight=False).freeze()
 
 
+@pytest.mark.root
 def test_a_full_disk_is_said(lab: Lab) -> None:
     with small_disk(60) as disk:
         root = disk / "cluster"

@@ -26,7 +26,7 @@ def folder() -> Iterator[Path]:
     shutil.rmtree(made)
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can run a program as a user without a name")
+@pytest.mark.root
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="conda-forge has nss_wrapper for x86-64 alone")
 def test_a_database_is_made_by_a_user_without_a_name(folder: Path) -> None:
     runtime = EmbeddedRuntime()
