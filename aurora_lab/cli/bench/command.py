@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Sequence
+from statistics import median
 from typing import Any
 
 import click
 from rich.console import Console
 
 from aurora_lab.cli.bench import backups, driver, proportion, proxies, sql, upgrades, volume
-from aurora_lab.cli.bench.region import MEBIBYTE, Bench, JsonReport, Row, TableReport
+from aurora_lab.cli.bench.region import MEBIBYTE, Bench, JsonReport, Row, TableReport, compared
 from aurora_lab.cli.options import home_option
 from aurora_lab.programs.own_region import own_home
 
@@ -152,9 +153,8 @@ def _routed(bench: Bench) -> list[Row]:
     rows = []
     for clients in (1, 8):
         routed, direct = sql.transactions_per_second(bench, clients)
-        kept = routed >= 0.7 * direct
         what = f"pgbench -S through the router, {_many(clients)}"
-        rows.append(Row(what, routed, "tps", direct, "direct", "at least 0.70", kept))
+        rows.append(compared(what, routed, direct, "direct", 0.7))
     return rows
 
 
@@ -169,12 +169,12 @@ def _volume(bench: Bench) -> list[Row]:
         quorum, local, zone_away, slow_node = volume.commits_per_second(bench, clients)
         plain, plain_local = volume.stock_commits_per_second(bench, clients)
         what = f"commits, 4 of 6 log copies, {_many(clients)}, {volume.disk()}"
-        floor, limit = "one local flush, six copies", f"at least {least:.2f}"
+        floor = "one local flush, six copies"
         rows += [
-            Row(what, quorum, "tps", local, f"{floor} attached", limit, quorum >= least * local),
+            compared(what, quorum, local, f"{floor} attached", least),
             Row("the same, PostgreSQL as it comes", plain, "tps", plain_local, floor),
-            Row("the same, an AZ away", zone_away, "tps", quorum, "all six there"),
-            Row("the same, a storage node slow", slow_node, "tps", quorum, "all six fast"),
+            Row("the same, an AZ away", median(zone_away), "tps", median(quorum), "all six there"),
+            Row("the same, a storage node slow", median(slow_node), "tps", median(quorum), "all six fast"),
         ]
     what = "memory of the six storage nodes (PSS)"
     return [*rows, Row(what, memory, "MiB", None, "", "at most 25 MB", memory * MEBIBYTE <= 25e6)]

@@ -6,11 +6,12 @@ import json
 import os
 import subprocess
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass
 from itertools import count
-from statistics import median
+from math import sqrt
+from statistics import median, stdev
 from typing import Any
 
 import click
@@ -216,10 +217,26 @@ class Row:
     """Whether the promise was kept in this run; None if there is none."""
     failure: str = ""
     """The reason why there is no value."""
+    noise: float | None = None
+    """Two standard errors of the ratio, from the slices of this run."""
+    within_noise: bool = False
+    """The ratio is below its limit, but by less than the noise: this run can't tell them apart."""
 
     @property
     def ratio(self) -> float | None:
         return self.value / self.floor if self.floor and self.value is not None else None
+
+
+def compared(what: str, rates: Sequence[float], floors: Sequence[float], floor_is: str, least: float) -> Row:
+    """The row for rates that were measured in turns with their floor, and should be at least `least` times that."""
+    value, floor = median(rates), median(floors)
+    ratios = [rate / beside for rate, beside in zip(rates, floors, strict=True)]
+    noise = 2 * stdev(ratios) / sqrt(len(ratios))
+    shortfall = least - value / floor
+    limit, kept = f"at least {least:.2f}", shortfall <= noise
+    return Row(
+        what, value, "tps", floor, floor_is, limit, kept, noise=noise, within_noise=0 < shortfall <= noise
+    )
 
 
 class TableReport:
@@ -271,7 +288,9 @@ HEAD = COLUMNS.format("what", "figure", "floor", "ratio", "promise")
 def _line(row: Row) -> str:
     if row.value is None:
         return f"{row.what}  failed: {' '.join(row.failure.split())}"
-    promise = f"{row.limit} {'kept' if row.kept else 'NOT KEPT'}" if row.limit else ""
+    verdict = "within the noise" if row.within_noise else "kept" if row.kept else "NOT KEPT"
+    promise = f"{row.limit} {verdict}" if row.limit else ""
+    promise += f" (±{row.noise:.2f})" if row.noise is not None else ""
     floor = f"{row.floor:.3g} {row.unit} ({row.floor_is})" if row.floor else ""
     ratio = f"{row.ratio:.2f}" if row.ratio else ""
     return COLUMNS.format(row.what, f"{_figure(row.value)} {row.unit}", floor, ratio, promise).rstrip()

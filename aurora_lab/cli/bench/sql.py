@@ -112,8 +112,8 @@ def gap_of(
         return pulse.away(broken, time.time())
 
 
-def transactions_per_second(bench: Bench, clients: int) -> tuple[float, float]:
-    """Medians of `pgbench -S` over TLS, through the router and directly, in alternating slices."""
+def transactions_per_second(bench: Bench, clients: int) -> tuple[list[float], list[float]]:
+    """Rates of `pgbench -S` over TLS, through the router and directly, in alternating slices."""
     routed: list[float] = []
     direct: list[float] = []
     with bench.for_now(1) as cluster:
@@ -129,7 +129,7 @@ def transactions_per_second(bench: Bench, clients: int) -> tuple[float, float]:
                 for address, figures in ((through, routed), (past, direct)):
                     options = ("-S", "-c", str(clients), "-T", str(SLICE_SECONDS))
                     figures.append(rate(pgbench(login(cluster, address), *options)))
-    return median(routed), median(direct)
+    return routed, direct
 
 
 def ways(cluster: ProgramCluster) -> tuple[Door, Door]:

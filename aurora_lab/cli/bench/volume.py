@@ -47,8 +47,8 @@ LOCAL = "fsync = on\nsynchronous_standby_names = ''\n"
 """The writer flushes its own log and waits for nobody; the storage nodes still receive the log."""
 
 
-def commits_per_second(bench: Bench, clients: int) -> tuple[float, ...]:
-    """Medians of `pgbench -N` (one small transaction per commit) without the router, in alternating slices: with a
+def commits_per_second(bench: Bench, clients: int) -> tuple[list[float], ...]:
+    """Rates of `pgbench -N` (one small transaction per commit) without the router, in alternating slices: with a
     quorum, with one local flush, without one AZ, and with a slow node. All have the same six log copies on the same
     disk.
     """
@@ -66,7 +66,7 @@ def commits_per_second(bench: Bench, clients: int) -> tuple[float, ...]:
                 with mode():
                     found.append(run.once())
                 cluster.wait()
-    return tuple(median(found) for _, found in modes)
+    return tuple(found for _, found in modes)
 
 
 def make_tables(where: Login) -> None:

@@ -10,7 +10,7 @@ from click.testing import CliRunner
 
 from aurora_lab.cli.bench import command
 from aurora_lab.cli.bench.command import PARTS
-from aurora_lab.cli.bench.region import Row
+from aurora_lab.cli.bench.region import Row, compared
 
 
 class NoRegion:
@@ -89,3 +89,14 @@ def test_large_sizes_are_measured_when_asked_for(monkeypatch: pytest.MonkeyPatch
     assert "a usual one" in CliRunner().invoke(command.bench_command).output
     assert "a large one" in CliRunner().invoke(command.bench_command, ["--large"]).output
     assert CliRunner().invoke(command.bench_command, ["grade", "--large"]).exit_code == 2
+
+
+@pytest.mark.parametrize(
+    ("rates", "kept", "within_noise"),
+    [([104, 106, 105, 105], True, False), ([85, 110, 90, 105], True, True), ([97, 98, 97, 98], False, False)],
+)
+def test_a_limit_is_missed_only_by_more_than_the_noise(
+    rates: list[float], kept: bool, within_noise: bool
+) -> None:
+    row = compared("commits", rates, [100] * 4, "one flush", 1.0)
+    assert (row.kept, row.within_noise) == (kept, within_noise)
