@@ -26,7 +26,7 @@ from aurora_lab.region.state.clock import DEFAULT_SCALE
 from aurora_lab.region.store import StateError
 from aurora_lab.runtime.base import RuntimeUnavailableError
 from aurora_lab.runtime.disk import FULL
-from aurora_lab.runtime.environment import replace
+from aurora_lab.runtime.environment import Audience, replace
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -125,10 +125,16 @@ def agree(question: str, change: str, yes: bool, details: Iterable[str] = ()) ->
     click.confirm(question, abort=True, err=True)
 
 
-def lead_here(home: Home, found: RegionInfo) -> None:
-    """Set this process's environment for the region. Raises OSError."""
+def lead_here(home: Home, found: RegionInfo, audience: Audience = Audience.NOTEBOOK) -> None:
+    """Set this process's environment for the region. Raises OSError.
+
+    A Jupyter server takes `Audience.SHELL`, for its terminals: its kernels change the rest themselves.
+    """
     lead_aws_cli(home, found, os.environ)
-    replace(os.environ, enter(home, found, tools_folder(), os.environ, remember=False).apply(os.environ))
+    replace(
+        os.environ,
+        enter(home, found, tools_folder(), os.environ, remember=False, audience=audience).apply(os.environ),
+    )
 
 
 def require_home(folder: Path) -> None:

@@ -181,7 +181,14 @@ def notebook_settings(environ: Mapping[str, str]) -> dict[str, str]:
     """What makes a lesson's commands behave the same on every machine."""
     # zsh reads ~/.zshenv even for one command, and fish and tcsh have another syntax.
     shell = next(filter(os.path.exists, ("/bin/bash", "/usr/bin/bash")), "/bin/sh")
-    return {**_without_dotfiles(environ), "LANG": UTF8_LOCALE, "SHELL": shell, NO_DOTFILES: "1"}
+    return {
+        **_without_dotfiles(environ),
+        "LANG": UTF8_LOCALE,
+        "SHELL": shell,
+        # `mysql -h "$WRITER"` with an empty variable would connect to the user's own server.
+        "MYSQL_UNIX_PORT": MISSING_FILE,
+        NO_DOTFILES: "1",
+    }
 
 
 def for_jupyter(environ: Mapping[str, str]) -> dict[str, str]:

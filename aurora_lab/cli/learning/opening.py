@@ -21,7 +21,7 @@ from aurora_lab.course.places import HOME_PAGE, Places, find_places, first_open,
 from aurora_lab.course.progress import Progress
 from aurora_lab.region.home import Home
 from aurora_lab.runtime.disk import FULL
-from aurora_lab.runtime.environment import for_jupyter, replace
+from aurora_lab.runtime.environment import Audience, for_jupyter, replace
 
 EXERCISE = r"\d\d?\.\d+"
 END = "JupyterLab has ended. The region goes on; stop it with `aurora-lab stop`."
@@ -69,7 +69,7 @@ def open_command(
     def start() -> tuple[str, str | None, list[str]]:
         """Start the region. Returns its name, what to open, and what the kernel there has to run first."""
         info = context.start(home, runtime, scale)
-        context.lead_here(home, info)
+        context.lead_here(home, info, Audience.SHELL)
         if not exercise:
             return info.region, notebook, []
         from aurora_lab.cli.learning import one_exercise  # noqa: PLC0415 - JupyterLab's parts, which are being loaded

@@ -15,6 +15,7 @@ from aurora_lab.cli.options import home_option, region_options, workspace_option
 from aurora_lab.course.grading import forked
 from aurora_lab.course.places import find_places
 from aurora_lab.region.outside import client
+from aurora_lab.runtime.environment import Audience
 
 HUB = "JUPYTERHUB_SERVICE_URL"
 """The variable with which a JupyterHub tells a server that it starts where to listen."""
@@ -45,7 +46,7 @@ def serve_command(*, ip: str, port: int, workspace: Path | None, runtime: str, s
     server = os.environ.pop(FORK_SERVER, None)
     launcher = forked.as_program(Path(server)) if server else None
     info = context.start(home, runtime, scale, launcher)
-    context.lead_here(home, info)
+    context.lead_here(home, info, Audience.SHELL)
 
     def ready(address: str) -> None:
         # To one stream: a container's log may mix two.
