@@ -19,7 +19,7 @@ import json
 import os
 import re
 import threading
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import asdict, dataclass, field, replace
 from datetime import UTC, datetime
@@ -29,7 +29,7 @@ from secrets import token_hex
 from time import time
 from typing import Any
 
-from aurora_lab.cluster import connections, log_copies
+from aurora_lab.cluster import connections, log_copies, wal
 from aurora_lab.cluster.configuration import BUILT_IN_LIMITS, as_json
 from aurora_lab.cluster.connections import WRONG_PASSWORD, AdminConnection
 from aurora_lab.cluster.layout import STANDBY_SIGNAL, copy_file, link, link_tree, own
@@ -53,6 +53,10 @@ _SYSTEM = slice(24, 32)
 """The bytes of a log segment with its database system's identifier; `pg_control` begins with them."""
 NOTE_SECONDS = 10.0
 """How often `latest` is written to the file while commits come."""
+SIZE_LIMIT = "a backup in this local region keeps only about 1 GB of transaction log, and more was written"
+MISSING_LOG = "a part of the transaction log before that time is missing from the backup"
+MISSING_BASE = "the backup's earlier copy of the data is missing or unusable"
+"""The reasons why a restore window shrinks, as events give them."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,6 +80,10 @@ class Contents:
     """Seconds since the epoch: the backup has every commit that was acknowledged until then."""
     limits: Mapping[str, int] = field(default_factory=dict)
     """The highest LIMITS of any writer: a server that replays the log needs them, too."""
+    end_lsn: int = 0
+    """The LSN up to which WAL has been archived; 0 if only the files can tell."""
+    shrunk: str = ""
+    """Why the restore window has lost its beginning, until the user has been told."""
 
 
 class Archive:
@@ -93,6 +101,8 @@ class Archive:
         """`latest` as the file has it, and as of the last time that log was copied."""
         self._measured: tuple[Base | None, int] = (None, 0)
         """A base, and its bytes."""
+        self.in_use: Callable[[], bool] = lambda: False
+        """Whether an accepted restore has yet to make its image: until then, the window must not shrink."""
 
     # Reading.
 
@@ -120,13 +130,15 @@ class Archive:
         bases = self.contents().bases
         if not bases:
             return True
-        first = number(bases[-1].first_log)
-        have = {number(name) for name in self.segments()}
+        return bool(self.missing(bases[-1].first_log))
+
+    def missing(self, first_log: str) -> list[str]:
+        """The segments that a replay from `first_log` to the newest segment needs, and that aren't there."""
         end = log_copies.last(self.log)
         if end is None:
-            return False  # Nothing has been written since the base.
-        have.add(number(end.name))
-        return any(each not in have for each in range(first, max(have) + 1))
+            return []  # Nothing has been written since the base.
+        have = set(self.segments())
+        return [name for name in wal.segments_between(self.log, first_log, end.name) if name not in have]
 
     def log_bytes(self, since: str = "") -> int:
         """The bytes of finished log after the segment `since`."""
@@ -183,15 +195,36 @@ class Archive:
                 if file != target and (file.name < target.name or self.has(file.with_suffix(""))):
                     file.unlink(missing_ok=True)
 
-    def note(self, latest: float, limits: Mapping[str, int]) -> None:
+    def note(self, latest: float, limits: Mapping[str, int], end_lsn: int = 0) -> None:
         """Record that everything acknowledged until `latest` is in the backup."""
         with self.lock:
             known = _till_now(self.contents())
-            after = replace(known, latest=max(latest, known.latest), limits=dict(limits))
+            after = replace(known, latest=max(latest, known.latest), limits=dict(limits), end_lsn=end_lsn)
             # `latest` may be a little older in the file: after a restart the backup offers less, never more.
             self._contents, self._taken = after, after.latest
             if after.limits != known.limits or abs(latest - self._written) > NOTE_SECONDS:
                 self._write(after)
+
+    def flush(self) -> None:
+        """Put `latest` and the partial segment on disk, when no more log will come."""
+        with self.lock:
+            if self.contents().bases:
+                self.runtime.flush(self.log)
+                self._write(self.contents())
+
+    def report_shrinking(self, earliest: float, emit: Callable[[str], None]) -> None:
+        """Call `emit` with a message if the window has lost moments of the retention period since the last call.
+
+        `earliest`: the beginning of that period. If the process dies meanwhile, the next one repeats the message.
+        """
+        before = self.contents()
+        if not before.shrunk or not before.bases:
+            return
+        if before.bases[0].at > earliest:
+            emit(shrinking_message(before.bases[0].at, before.shrunk))
+        with self.lock:
+            if self.contents().bases[:1] == before.bases[:1]:
+                self._write(replace(self.contents(), shrunk=""))
 
     def note_nothing_new(self, latest: float) -> None:
         """As `note`, if nothing was committed since. The file is only written until it covers the last commit."""
@@ -207,12 +240,24 @@ class Archive:
 
     def drop_newest_base(self) -> None:
         with self.lock:
-            self._write(replace(self.contents(), bases=self.contents().bases[:-1]))
+            known = self.contents()
+            shrunk = MISSING_BASE if len(known.bases) == 1 else known.shrunk
+            self._write(replace(known, bases=known.bases[:-1], shrunk=shrunk))
+
+    def drop_bases_before_gap(self) -> None:
+        """Stop offering the moments before a gap in the WAL between two bases, which earlier releases could leave."""
+        if len(self.contents().bases) < 2 or self.in_use():
+            return
+        with self.lock:
+            known = self.contents()
+            missing = [number(name) for name in self.missing(known.bases[0].first_log)] if known.bases else []
+            if missing and (kept := [base for base in known.bases if number(base.first_log) > missing[-1]]):
+                self._write(replace(known, bases=tuple(kept), shrunk=MISSING_LOG))
 
     def drop_bases(self, kept_bytes: int) -> None:
         """Remove all bases, and all log but the newest, in which the next base may begin."""
         with self.lock:
-            self._write(replace(self.contents(), bases=()))
+            self._write(replace(self.contents(), bases=(), shrunk=MISSING_LOG))
             if newest := self.segments()[-(kept_bytes >> 20) :]:
                 self._forget(min(newest, key=number))
             self.prune(0.0)
@@ -224,7 +269,9 @@ class Archive:
     def replace_bases(self, base: Base) -> None:
         """Replace all bases by one with a gap in the log before it: nothing earlier can be restored."""
         with self.lock:
-            self._write(replace(self.contents(), bases=(base,), latest=base.at))
+            known = self.contents()
+            shrunk = MISSING_LOG if known.bases else known.shrunk
+            self._write(replace(known, bases=(base,), latest=base.at, shrunk=shrunk))
 
     def move_in(self, data: Path, base: Base, *, anew: bool) -> None:
         """Add a newer base with this data directory; `anew`: in place of all others, as `replace_bases`."""
@@ -259,23 +306,27 @@ class Archive:
             if all(base.data != str(data) for base in found.bases):
                 raise BackupError("A base of the backup was dropped while it was being moved forward.")
             bases = (replace(base, **fields) if base.data == str(data) else base for base in found.bases)
-            self._write(replace(found, bases=tuple(bases)))
+            after = replace(found, bases=tuple(bases))
+            self._write(replace(after, shrunk=SIZE_LIMIT) if after.bases[0].at > found.bases[0].at else after)
 
     # Removing.
 
     def prune(self, earliest: float) -> None:
         """Remove bases and log that no restore from `earliest` on needs, or that exceed MOST_LOG_BYTES."""
+        in_use = self.in_use()
         with self.lock:
             found = self.contents()
-            bases = list(found.bases)
-            while len(bases) > 1 and (
-                bases[1].at <= earliest or self._bytes_from(bases[0].first_log) > MOST_LOG_BYTES
+            bases, shrunk = list(found.bases), found.shrunk
+            while (
+                len(bases) > 1
+                and not in_use
+                and (bases[1].at <= earliest or self._bytes_from(bases[0].first_log) > MOST_LOG_BYTES)
             ):
                 del bases[0]
                 if bases[0].at > earliest:
-                    self._forget(bases[0].first_log)
+                    shrunk = SIZE_LIMIT
             if len(bases) < len(found.bases):
-                self._write(replace(found, bases=tuple(bases)))
+                self._write(replace(found, bases=tuple(bases), shrunk=shrunk))
             if bases:
                 self._forget(bases[0].first_log)
             kept = {base.data for base in bases}
@@ -355,7 +406,7 @@ class Archive:
     def _make_image(self, base: Base, target: Path) -> None:
         """Make `target` an image of a base and the log since."""
         limits = {**BUILT_IN_LIMITS, **self.contents().limits}
-        image = Image(base.first_log, base.end_log, limits)
+        image = Image(base.first_log, base.end_log, limits, self.contents().end_lsn)
         make_image(self.runtime, Path(base.data), self.log, image, target)
 
     def _belongs(self, base: Path) -> bool:
@@ -388,8 +439,9 @@ class Archive:
         except FileNotFoundError:
             return Contents()
         bases = [Base(**{**base, "data": where(base["data"], self.folder)}) for base in found["bases"]]
-        there = (base for base in bases if self._belongs(Path(base.data)))
-        return Contents(tuple(there), found["latest"], found["limits"])
+        there = tuple(base for base in bases if self._belongs(Path(base.data)))
+        shrunk = found.get("shrunk", "") if there[:1] == tuple(bases[:1]) else MISSING_BASE
+        return Contents(there, found["latest"], found["limits"], found.get("end_lsn", 0), shrunk)
 
     def _write(self, contents: Contents) -> None:
         self.runtime.make_folder(self.folder)
@@ -397,10 +449,21 @@ class Archive:
             "bases": [asdict(base) for base in contents.bases],
             "latest": contents.latest,
             "limits": dict(contents.limits),
+            "end_lsn": contents.end_lsn,
+            "shrunk": contents.shrunk,
         }
         self.runtime.write(self.folder / "backup.json", as_json(value), flush=True)
         self._contents = contents
         self._written = contents.latest
+
+
+def shrinking_message(earliest: float, reason: str) -> str:
+    # Rounded up, as the API does: the time that is shown can be restored.
+    shown = datetime.fromtimestamp(earliest + 0.001, UTC).isoformat(timespec="milliseconds")
+    return (
+        f"The restore window has shrunk: the earliest restorable time is now {shown.replace('+00:00', 'Z')}, "
+        f"because {reason}. Manual snapshots are not affected."
+    )
 
 
 def number(segment: str, size: int = 1 << 20) -> int:
@@ -467,6 +530,8 @@ class Image:
     """The newest segment that is in its base already."""
     limits: Mapping[str, int]
     """The highest LIMITS of any writer of its log."""
+    end_lsn: int = 0
+    """The LSN up to which it has WAL; 0 if only the files can tell."""
 
 
 def make_image(runtime: Runtime, base: Path, log: Path, image: Image, target: Path) -> None:
@@ -502,7 +567,7 @@ def image_of(folder: Path) -> Image:
         found = json.loads((folder / "image.json").read_text(encoding="utf-8"))
     except FileNotFoundError as error:
         raise BackupError(f"There is no image of a volume in {folder}.") from error
-    return Image(found["first_log"], found["end_log"], found["limits"])
+    return Image(found["first_log"], found["end_log"], found["limits"], found.get("end_lsn", 0))
 
 
 # Replays log on a base, with a server that has no clients, to restore volumes and to make bases.
@@ -514,6 +579,11 @@ COPY_SECONDS = 900.0
 RECOVERY_SIGNAL = "recovery.signal"
 _STANDBY = {"hot_standby": "on", "synchronous_standby_names": ""}
 _NOT_REACHED = "recovery ended before configured recovery target was reached"
+_UNRECOVERABLE = re.compile(
+    "WAL ends before (end of online backup|consistent recovery point)"
+    "|could not locate (a valid|required) checkpoint record"
+    "|could not find redo location"
+)
 _START = re.compile(r"START WAL LOCATION: .*\(file ([0-9A-F]{24})\)")
 
 
@@ -533,13 +603,55 @@ def restore(servers: Servers, image: Path, data: Path, until: float | None) -> S
         settings["recovery_target_time"] = datetime.fromtimestamp(until, UTC).isoformat(" ")
     limits = _copy_base(servers, image, data)
     spec = _prepare(servers, data, RECOVERY_SIGNAL, {**limits, **settings})
+    if until is not None:
+        try:
+            return _start_recovery(servers, spec)
+        except ServerStartError:
+            if _NOT_REACHED not in _said(spec):
+                raise
+        # Either nothing was committed after `until`, or the WAL breaks off before it: where it ends tells which.
+        spec = replace(spec, settings={**spec.settings, "recovery_target_time": ""})
+    server = _start_recovery(servers, spec)
+    try:
+        require_complete_replay(image, data / "pg_wal")
+    except BaseException:
+        server.kill()
+        raise
+    return server
+
+
+def _start_recovery(servers: Servers, spec: ServerSpec) -> Server:
     try:
         return servers.runtime.start(spec, REPLAY_SECONDS)
-    except ServerStartError:
-        if until is None or _NOT_REACHED not in _said(spec):
+    except ServerStartError as error:
+        if (cause := _UNRECOVERABLE.search(_said(spec))) is None:
             raise
-    # Nothing was committed after `until`, so the log is replayed to its end.
-    return servers.runtime.start(replace(spec, settings={**spec.settings, "recovery_target_time": ""}))
+        raise BackupError(f"The log of the backup is damaged or has a gap: {cause[0]}.") from error
+
+
+def require_complete_replay(image: Path, pg_wal: Path) -> None:
+    """Raise BackupError unless the server that was just promoted in `pg_wal` has replayed all of an image's WAL.
+
+    PostgreSQL takes a missing or damaged segment for the end of the WAL, and opens without the later commits.
+    """
+    log, needed = image / "log", image_of(image).end_lsn
+    ends = log_copies.forks(max(pg_wal.glob("*.history")))
+    timeline = max(ends)
+    replayed = ends[timeline]
+    if (last := log_copies.last(log)) is not None:
+        needed = max(needed, wal.segment_start(last.name))
+        if wal.timeline_of(last.name) > timeline:
+            raise BackupError(f"The log of the backup is damaged: {last.name[:8]}.history is missing.")
+        # WAL beyond the fork of a newer timeline was never acknowledged.
+        if wal.timeline_of(last.name) < timeline:
+            needed = min(needed, ends.get(wal.timeline_of(last.name), needed))
+    if replayed < needed and not wal.is_one_unfinished_record(log, timeline, replayed, needed):
+        segment = wal.segment_at(wal.timeline_starts(log, timeline), replayed)
+        raise BackupError(
+            f"The log of the backup is damaged or has a gap: its replay stops at {wal.format_lsn(replayed)} "
+            f"(segment {segment}), before {wal.format_lsn(needed)}, so committed rows would be missing. "
+            "Restore to another time, or from a snapshot."
+        )
 
 
 def forward(servers: Servers, image: Path, data: Path, position: int) -> str:

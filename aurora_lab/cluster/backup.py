@@ -110,6 +110,8 @@ class Backup:
             self._drop_strayed()
             if self.archive.gap():
                 self._fill_gap(writer)
+                if self.archive.gap():
+                    return  # No later moment can be restored until there is a new base.
             self.archive.note(at, self._limits())
 
     def export(self, target: Path, writer: str | None, until: float | None = None) -> None:
@@ -122,7 +124,10 @@ class Backup:
         if until is None or until > self.archive.contents().latest:
             self.take(writer)
         with self.archive.steady:
-            self._close_gap()
+            # A moment before a gap is restored from the old base, which closing the gap would drop.
+            if (until is None or until > self.archive.contents().latest) and self._gap():
+                self._close_gap()
+                self.take(writer)  # A base backup is useless without the WAL that was written during it.
             with self._taking:
                 self.archive.export(target, until)
 
@@ -133,7 +138,11 @@ class Backup:
         """
         if not self._servers.layout.folder.exists():
             return True
+        with self._taking:
+            self.archive.drop_bases_before_gap()
         due = self._due()
+        if due in (self._close_gap, self._advance) and self.archive.in_use():
+            return False
         if due and monotonic() > self._not_before and self._records.epoch():
             self._not_before = monotonic() + RETRY_SECONDS
             due()
@@ -304,14 +313,12 @@ class Backup:
     def _fill_gap(self, writer: str | None) -> None:
         """Copy log from before the storage nodes followed the writer, from the writer's own folder."""
         layout, bases = self._servers.layout, self.archive.contents().bases
-        have = [number(name) for name in self.archive.segments()]
-        end = log_copies.last(self.archive.log)
-        if not bases or end is None:
+        if not bases:
             return
-        wanted = set(range(number(bases[-1].first_log), number(end.name))) - set(have)
+        wanted = set(self.archive.missing(bases[-1].first_log))
         folder = (layout.data(writer) if writer is not None else layout.seed) / "pg_wal"
         for file in log_copies.finished(folder):
-            if number(file.name) in wanted:
+            if file.name in wanted:
                 self.archive.add_segment(file)
                 if not file.exists():  # The writer has reused the file, perhaps during the copy.
                     (self.archive.log / file.name).unlink()

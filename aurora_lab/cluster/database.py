@@ -15,21 +15,28 @@ There are no storage nodes, so each server flushes its files (`fsync=on`), and a
 
 from __future__ import annotations
 
+import logging
 import threading
+from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from time import time
 
-from aurora_lab.cluster import archive, log_copies
-from aurora_lab.cluster.archive import LARGE_BYTES, MOST_LOG_BYTES, Archive, Base, number
+from aurora_lab.cluster import archive, wal
+from aurora_lab.cluster.archive import LARGE_BYTES, MOST_LOG_BYTES, Archive, BackupError, Base, number
 from aurora_lab.cluster.configuration import quote
+from aurora_lab.cluster.connections import first_line
 from aurora_lab.cluster.layout import Writership
-from aurora_lab.cluster.log_copies import HISTORY
+from aurora_lab.cluster.log_copies import HISTORY, SEGMENT_BYTES
 from aurora_lab.cluster.postgresql_plane import PostgreSqlPlane
 from aurora_lab.cluster.quorum import NodeStatus
 from aurora_lab.cluster.storage_nodes import StorageNodes
 from aurora_lab.cluster.types import ClusterError, InstanceSpec, NotReachableError
 from aurora_lab.runtime.base import Runtime
+from aurora_lab.runtime.later import psycopg
 from aurora_lab.runtime.patience import wait_until
+
+log = logging.getLogger(__name__)
 
 # Replaces the storage nodes of an RDS instance, which has none: its data are on its own disk.
 
@@ -194,20 +201,30 @@ class DatabasePlane(PostgreSqlPlane):
 
 # The continuous backup of an RDS DB instance or a DSQL cluster, for restores to any moment of the retention period.
 #
-# Log is copied from the primary's own folder each second, finished segments once. The backup starts with the template
-# that a new instance is a copy of, or else with a base backup; after enough log a newer base is made, so that no
-# restore has a long replay. `archive.py` describes the files.
+# WAL is copied from the primary's own folder each second, finished segments once. A replication slot keeps the primary
+# and its standby from recycling a segment before that, however far a bulk load is ahead. The backup starts with the
+# template that a new instance is a copy of, or else with a base backup; after enough WAL a newer base is made, so that
+# no restore has a long replay. `archive.py` describes the files.
 #
-# A large instance gets no base during a bulk load: the server would have reused log before the copy ended, so one copy
-# would follow the other. If the load outruns the backup, or fills it, the backup starts over when the load has ended.
+# The archived WAL has no gap: a base is added, and `latest` moves on, only when all WAL before them is there. If a
+# segment is lost all the same (a user may drop the slot), the backup starts over with a new base.
 
-SEGMENT_BYTES = 1 << 20
-"""The length of a segment of the lab's log."""
 BASE_BYTES = 128 << 20
 """The least log between two bases."""
 BULK_BYTES, KEPT_BYTES = 16 << 20, 64 << 20
 """The log that a bulk load writes between two looks, at least, and the log that a server keeps (`wal_keep_size`)."""
+SLOT = "rds_backup"
+STANDBY_SECONDS = 30.0
+"""How long a new base waits for the synchronous standby to have its WAL."""
 _POSITION = "SELECT pg_walfile_name(l), (l - '0/0')::bigint FROM pg_current_wal_lsn() AS l"
+_THE_SLOT = f"FROM pg_replication_slots WHERE slot_name = '{SLOT}'"
+_CREATE_SLOT = (
+    f"SELECT pg_create_physical_replication_slot('{SLOT}', true) WHERE NOT EXISTS (SELECT {_THE_SLOT})"
+)
+_ADVANCE_SLOT = (
+    f"SELECT pg_replication_slot_advance(slot_name, %s::pg_lsn) {_THE_SLOT} AND restart_lsn < %s::pg_lsn"
+)
+_DROP_SLOT = f"SELECT pg_drop_replication_slot(slot_name) {_THE_SLOT}"
 
 
 class DatabaseBackup:
@@ -221,6 +238,8 @@ class DatabaseBackup:
         """The server and the position up to which its log has been copied."""
         self._seen = 0
         """The position at the last look for a bulk load."""
+        self._slots: dict[str, int] = {}
+        """By server, the LSN to which its slot was last advanced."""
 
     def begin(self) -> None:
         """Record the template of a new instance: with all log since, it is a backup already."""
@@ -228,45 +247,92 @@ class DatabaseBackup:
         if birth is not None and birth.first_log:
             self.archive.begin(Base(str(birth.template), birth.first_log, birth.first_log, time()))
 
+    def retain_wal(self, servers: Sequence[str], lsn: int = 0) -> None:
+        """Have these servers keep their WAL from the segment of `lsn` on. One that doesn't answer is left out."""
+        lsn -= lsn % SEGMENT_BYTES
+        sessions, text = self._plane.servers.sessions, wal.format_lsn(lsn)
+        for server in map(str.lower, servers):
+            if self._slots.get(server, -1) >= lsn:
+                continue
+            # The folder first: while it exists, `delete` is called when backups are turned off.
+            self.archive.runtime.make_folder(self.archive.log)
+            try:
+                sessions.rows(server, _CREATE_SLOT)
+                sessions.rows(server, _ADVANCE_SLOT, text, text)
+            except ClusterError as error:
+                log.debug("the backup's slot on %s stays as it is: %s", server, error)
+            else:
+                self._slots[server] = lsn
+
     def take(self, server: str) -> None:
         """Copy new log; afterwards, the backup has everything that was committed before the call.
 
-        `server` runs as the primary. Raises NotReachableError, ClusterError, ToolError, OSError.
+        `server` is the primary. If it is stopped, dead or hangs, its files are read. Raises BackupError if that
+        leaves a gap; NotReachableError, ClusterError, ToolError, OSError.
         """
+        server = server.lower()
         with self._taking:
-            if self.archive.contents().bases:
-                self._copy_log(server.lower())
-            if self.archive.gap():
-                if self._is_large():  # No restore uses it any more, and the disk needn't have room for both.
-                    self.archive.drop_bases(KEPT_BYTES)
-                self._add_base(server.lower(), anew=True)
+            if self._catch_up(server):
+                return
+            if not self._plane.running(server):
+                raise BackupError(
+                    "The backup lacks a part of the log, and its source doesn't run: start that first."
+                )
+            self._start_over(server)
 
-    def tend(self, server: str, earliest: float) -> bool:
+    def seal(self, server: str) -> None:
+        """As `take`, for a primary that has been stopped or is about to be deleted: the result is flushed."""
+        with self._taking:
+            try:
+                self.take(server)
+            finally:
+                self.archive.drop_bases_before_gap()
+                self.archive.flush()
+
+    def tend(self, server: str, earliest: float, standbys: Sequence[str] = ()) -> bool:
         """Copy new log, make a newer base if one is due, and remove what is only needed before `earliest`.
 
-        False if that waits for the end of a bulk load.
+        False if something waits for the end of a bulk load, or for a restore.
         """
+        server = server.lower()
         with self._taking:
-            loads = self._is_large() and self._is_loading(server.lower())
-            if not loads:
-                self.take(server)
-                if self.archive.is_worth_a_base(self._behind(), BASE_BYTES):
-                    self._add_base(server.lower(), anew=False)
-            elif self._seen - self._reached[1] <= KEPT_BYTES and self._behind() <= MOST_LOG_BYTES:
-                self._copy_log(server.lower())
-        self.archive.prune(earliest)
-        return not loads
+            self.retain_wal([server, *standbys])
+            # A copy of a large instance would be outdated before it ends.
+            waits = self._is_large() and self._is_loading(server)
+            if self._copy_log(server):
+                behind = self._behind()
+                if self.archive.is_worth_a_base(behind, MOST_LOG_BYTES if waits else BASE_BYTES):
+                    self._add_base(server, anew=False)
+            elif waits or (self.archive.contents().bases and self.archive.in_use()):
+                waits = True
+            else:
+                self._start_over(server)
+            self.retain_wal([server, *standbys], self._reached[1] or self._seen)
+            self.archive.drop_bases_before_gap()
+            self.archive.prune(earliest)
+        return not waits
 
-    def export(self, target: Path, server: str | None, until: float | None) -> None:
-        """Make `target` an image of the instance at `until`, or now. Raises as `take`, and BackupError."""
+    def export(self, target: Path, server: str, until: float | None) -> None:
+        """Make `target` an image of the instance at `until`, or now. Raises as `take`."""
         if target.exists():
             return
-        if server is not None and (
-            until is None or until > self.archive.contents().latest or self.archive.gap()
-        ):
-            self.take(server)
         with self._taking:
+            if until is None or until > self.archive.contents().latest:
+                self.take(server)
+            else:
+                # For commits that were asynchronous, and files that a power cut has torn.
+                with suppress(ClusterError, OSError):
+                    self._catch_up(server.lower())
             self.archive.export(target, until)
+
+    def delete(self, servers: Sequence[str]) -> None:
+        """Remove the backup, and its slots on these servers. Raises NotReachableError."""
+        with self._taking:
+            self._slots.clear()
+            self._reached = ("", 0)
+            for server in servers:
+                self._plane.servers.sessions.rows(server.lower(), _DROP_SLOT)
+            self.archive.delete()
 
     def _is_large(self) -> bool:
         return self.archive.base_bytes() >= LARGE_BYTES
@@ -280,37 +346,103 @@ class DatabaseBackup:
         """The bytes of log since the newest base."""
         return self.archive.log_bytes(self.archive.contents().bases[-1].end_log)
 
-    def _copy_log(self, server: str) -> None:
-        layout, at = self._plane.layout, time()
+    def _catch_up(self, server: str) -> bool:
+        """Archive every commit so far, whether the server answers or not. False as for `_copy_log`."""
+        servers = self._plane.servers
+        self._reached = ("", 0)
+        try:
+            # Flushes the commits of sessions with `synchronous_commit = off`.
+            servers.sessions.rows(server, servers.end_of_log())
+            return self._copy_log(server)
+        except NotReachableError:
+            return self._copy_from_disk(server)
+
+    def _copy_log(self, server: str, first: str = "") -> bool:
+        """Archive a running primary's WAL since the bases, or from the segment `first` on.
+
+        False if there is no base, or no unbroken WAL leads from the newest one to the present.
+        """
+        at = time()
         ((named, position),) = self._plane.servers.sessions.rows(server, _POSITION)
-        if self._reached == (server, position):
+        if self._reached == (server, position) and not first:
             self.archive.note_nothing_new(at)
-            return
-        # Between two segments, PostgreSQL's versions name different ones.
-        current = f"{named[:8]}{position >> 32:08X}{(position & 0xFFFFFFFF) // SEGMENT_BYTES:08X}"
-        folder, first = layout.data(server) / "pg_wal", number(self.archive.contents().bases[-1].first_log)
-        for file in log_copies.files(folder):
-            if HISTORY.fullmatch(file.name):
-                self.archive.add_segment(file)
-        for file in log_copies.finished(folder):
-            # Later segments are old files, to be reused for new log.
-            if first <= number(file.name) < number(current) and not self.archive.has(file):
-                self.archive.add_segment(file)
-                if not file.exists():  # The server has reused it for new log, maybe during the copy.
-                    (self.archive.log / file.name).unlink()
-        if written := position % SEGMENT_BYTES:
+            return True
+        self._reached = ("", 0)
+        # Between two segments, PostgreSQL's versions name different ones: only the timeline is used.
+        if not self._copy_segments(server, wal.timeline_of(named), position, first):
+            return False
+        if not first:
+            self.archive.note(at, self._plane.layout.limits().ever, position)
+            self._reached = (server, position)
+        return True
+
+    def _copy_from_disk(self, server: str) -> bool:
+        """As `_copy_log`, without asking the server. Raises NotReachableError if a standby has taken over."""
+        layout, at = self._plane.layout, time()
+        if layout.writership() != Writership(server):
+            raise NotReachableError(f"{server} is not the primary: the backup waits for the failover.")
+        timeline, page = wal.last_page(layout.data(server) / "pg_wal")
+        if not self._copy_segments(server, timeline, page, tail=wal.PAGE_BYTES):
+            return False
+        self.archive.note(at, layout.limits().ever, page)
+        return True
+
+    def _copy_segments(self, server: str, timeline: int, lsn: int, first: str = "", tail: int = 0) -> bool:
+        """Archive the WAL before `lsn`, and `tail` more bytes of its segment. `first`, and False: see `_copy_log`."""
+        bases = self.archive.contents().bases
+        if not bases and not first:
+            return False
+        folder, current = self._plane.layout.data(server) / "pg_wal", wal.segment_name(timeline, lsn)
+        have, there = set(self.archive.segments()), {file.name for file in folder.iterdir()}
+        wanted = [
+            name
+            for name in wal.segments_between(folder, first or bases[0].first_log, current)
+            if name not in have
+        ]
+        needed_from = number(first or bases[-1].first_log)
+        if any(name not in there and number(name) >= needed_from for name in wanted):
+            return False
+        for name in filter(HISTORY.fullmatch, there):
+            self.archive.add_segment(folder / name)
+        for name in filter(there.__contains__, wanted):
+            self.archive.add_segment(folder / name)
+            if not (folder / name).exists():
+                (self.archive.log / name).unlink()
+                raise FileNotFoundError(f"The WAL segment {name} was recycled while it was copied.")
+        if written := lsn % SEGMENT_BYTES + tail:
             file = folder / current
             self.archive.add_partial(current, file.read_bytes()[:written], file.stat())
-        self.archive.note(at, layout.limits().ever)
-        self._reached = (server, position)
+        return True
+
+    def _start_over(self, server: str) -> None:
+        self._slots.pop(server, None)  # Its slot may have been dropped.
+        self.retain_wal([server])
+        if self._is_large():  # No restore uses it any more, and the disk needn't have room for both.
+            self.archive.drop_bases(KEPT_BYTES)
+        self._add_base(server, anew=True)
 
     def _add_base(self, server: str, *, anew: bool) -> None:
         servers, layout = self._plane.servers, self._plane.layout
-        work = layout.new(layout.volume / "base")
+        servers.sweep(*layout.rubbish(layout.volume / "backup-base"))
+        work = layout.new(layout.volume / "backup-base")
         try:
-            self._reached = ("", 0)
             first = archive.base_backup(servers, server, work)
-            self.archive.move_in(work, Base("", first, first, time()), anew=anew)
+            at = time()
+            self._await_standby(server)
+            servers.runtime.flush(work)
+            if not self._copy_log(server, first if anew else ""):
+                raise ClusterError(f"The WAL that a new base backup of {server} needs is gone.")
+            self.archive.move_in(work, Base("", first, first, at), anew=anew)
         finally:
             servers.runtime.remove_tree(work)
         self._copy_log(server)
+
+    def _await_standby(self, server: str) -> None:
+        """Wait for a synchronous commit. After a failover, no WAL leads on from a base that the standby was behind."""
+        try:
+            # Not in the kept session, which measures the primary each second.
+            with self._plane.servers.sessions.open(server, seconds=STANDBY_SECONDS) as connection:
+                connection.execute("SET synchronous_commit = on")
+                connection.execute("SELECT pg_logical_emit_message(true, 'aurora-lab', '')")
+        except psycopg.Error as error:
+            raise NotReachableError(f"{server} did not confirm a commit ({first_line(error)}).") from error

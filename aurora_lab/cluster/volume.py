@@ -19,7 +19,7 @@ from time import sleep, time
 
 from aurora_lab.cluster import archive as replay
 from aurora_lab.cluster import connections, log_copies
-from aurora_lab.cluster.archive import Archive, BackupError, image_of
+from aurora_lab.cluster.archive import Archive, image_of
 from aurora_lab.cluster.configuration import passfile
 from aurora_lab.cluster.connections import (
     ADMINISTRATOR,
@@ -423,8 +423,6 @@ def restore_volume(
         server.stop("fast")
         server.kill()
     own_log, end = making / "pg_wal", replay.redo_log(servers, making)
-    if source.until is None:
-        _check_complete(source.image / "log", own_log / f"{end[:8]}.history")
     archive.adopt(source.image, own_log, end, time())
     # The replayed log, and files for log to come, are no longer needed, and may be most of the volume.
     for segment in log_copies.finished(own_log):
@@ -441,14 +439,3 @@ def restore_volume(
     servers.sweep(making.with_name(f"{making.name}.log"))
     runtime.flush(making)
     making.rename(layout.seed)
-
-
-def _check_complete(log: Path, history: Path) -> None:
-    """Raise BackupError if the replay ended before the newest finished segment."""
-    newest = max((file.name for file in log_copies.finished(log)), default=None)
-    if newest is None:
-        return
-    size = (log / newest).stat().st_size
-    reached = max(log_copies.forks(history).values())
-    if reached < log_copies.start_of(newest, size):
-        raise BackupError(f"The log of the backup is damaged: its replay ends before segment {newest}.")

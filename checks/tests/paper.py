@@ -111,6 +111,7 @@ class PaperPlane:
             window=lambda: (0.0, 1.0),
             contents=lambda: contents,
             note_nothing_new=lambda _latest: None,
+            report_shrinking=lambda _earliest, _emit: None,
             delete=lambda: None,
         )
         self.backup = SimpleNamespace(tend=lambda _earliest: True, archive=archive)

@@ -76,6 +76,9 @@ class PaperArchive:
         assert self.moments is not None
         self.moments = (self.moments[0], max(latest, self.moments[1]))
 
+    def report_shrinking(self, _earliest: float, _emit: object) -> None:
+        """It never shrinks."""
+
     def delete(self) -> None:
         self.moments = None
 
@@ -89,7 +92,16 @@ class PaperBackup:
     def begin(self) -> None:
         self.archive.moments = (time(), time())
 
-    def tend(self, _server: str, _earliest: float) -> bool:
+    def retain_wal(self, _servers: object) -> None:
+        """There is no WAL."""
+
+    def seal(self, server: str) -> None:
+        self.tend(server, 0.0)
+
+    def delete(self, _servers: object) -> None:
+        self.archive.delete()
+
+    def tend(self, _server: str, _earliest: float, _standbys: object = ()) -> bool:
         first, _ = self.archive.moments or (time(), 0.0)
         self.archive.moments = (first, time())
         return True

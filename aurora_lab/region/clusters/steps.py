@@ -11,7 +11,7 @@ from pathlib import Path
 from pkgutil import resolve_name
 
 from aurora_lab.cluster import upgrading
-from aurora_lab.cluster.archive import BackupError
+from aurora_lab.cluster.archive import BackupError, shrinking_message
 from aurora_lab.cluster.connections import WRONG_PASSWORD
 from aurora_lab.cluster.layout import data_version
 from aurora_lab.cluster.postgresql_plane import postgresql
@@ -579,6 +579,8 @@ def _change_version(
     _note_version(worker, cluster, asked)
     worker.renew_plane()
     way.take_over()
+    if major(asked["to"]) != major(asked["from"]) and (window := worker.plane.backup.archive.window()):
+        worker.tell(shrinking_message(window[0], "the backup starts over with a new major version"))
     return True
 
 
@@ -926,7 +928,7 @@ def _image(worker: ClusterWorker, cluster: Cluster, restore: Document) -> tuple[
     """The image that a cluster is restored from, and up to when. Raises BackupError, NoReadQuorumError."""
     if "folder" in restore:
         # From a DB snapshot of RDS, which is being migrated to Aurora.
-        return worker.region.home.bucket / restore["folder"], None
+        return worker.region.home.bucket / restore["folder"], restore.get("until")
     region, until = worker.region, restore.get("until")
     if "resource" not in restore:
         snapshot = region.store.get(CLUSTER_SNAPSHOT, restore["snapshot"])

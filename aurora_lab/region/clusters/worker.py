@@ -358,10 +358,12 @@ class VolumeCare:
         region, cluster = worker.region, worker.current()
         if cluster is None or cluster["Status"] in ("creating", "deleting"):
             return False
-        clusters = region.store.view(CLUSTER).values()
-        restores = [item["_lab"].get("restore") or {} for item in clusters]
-        in_use = any(restore.get("resource") == worker.resource_id for restore in restores)
-        done = worker.plane.backup.tend(0.0 if in_use else earliest_moment(region, cluster))
+        backup, earliest = worker.plane.backup, earliest_moment(region, cluster)
+        backup.archive.in_use = self._is_being_restored
+        try:
+            done = backup.tend(earliest)
+        finally:
+            backup.archive.report_shrinking(earliest, worker.tell)
         if monotonic() < self._next_count:
             return False
         self._next_count = monotonic() + COUNT_SECONDS
@@ -370,6 +372,17 @@ class VolumeCare:
         # Data written during the count may be missing from it.
         self._sample(began)
         return done
+
+    def _is_being_restored(self) -> bool:
+        """Whether a new cluster is to be made from this one's backup and has no image yet, or a backtrack is due."""
+        region, resource = self._worker.region, self._worker.resource_id
+        for item in region.store.view(CLUSTER).values():
+            if item["DbClusterResourceId"] == resource and item["Status"] == "backtracking":
+                return True
+            image = region.home.bucket / "restores" / item["DbClusterResourceId"].lower()
+            if (item["_lab"].get("restore") or {}).get("resource") == resource and not image.exists():
+                return True
+        return False
 
     def _sample(self, at: datetime) -> None:
         """Once in a lab minute, record the volume's size at `at` as a metric."""

@@ -54,7 +54,8 @@ class MigrationActions(Actions):
         sweep_migrations(region)
         folder = f"{MIGRATIONS}/{new_folder()}"
         _prepare(region, snapshot, region.home.bucket / folder)
-        cluster = put_new_cluster(region, identifier, wanted, {"folder": folder})
+        restore = {"folder": folder, "until": snapshot["_lab"].get("at")}
+        cluster = put_new_cluster(region, identifier, wanted, restore)
         return {"DBCluster": show_cluster(region, cluster)}
 
 

@@ -56,10 +56,12 @@ class DatabaseRestoreActions(Actions):
         require_key(region, snapshot)
         wanted = _storage(asked, snapshot)
         merged = _merged(region, asked, snapshot)
+        private = snapshot["_lab"]
         restore: dict[str, Any] = {"snapshot": snapshot["DBSnapshotIdentifier"]}
+        if "at" in private:
+            restore["until"] = private["at"]  # The copy of an automated snapshot has later WAL, too.
         if snapshot["SnapshotType"] == "automated":
-            private, name = snapshot["_lab"], snapshot["DBInstanceIdentifier"]
-            restore |= {"resource": private["plane"], "name": name, "until": private["at"]}
+            restore |= {"resource": private["plane"], "name": snapshot["DBInstanceIdentifier"]}
         instance = put_new(region, identifier, merged, wanted, restore=restore)
         return {"DBInstance": show_database(region, instance)}
 
@@ -244,6 +246,8 @@ def _backup(region: RegionState, instance: Instance) -> Document:
         "VpcId": vpc_of(region, instance),
     }
     if window is not None:
-        first, last = (timestamp(datetime.fromtimestamp(moment, UTC)) for moment in window)
+        # The API cuts its times off after the milliseconds, and the earliest one has to be within the window.
+        earliest = window[0] + 0.001
+        first, last = (timestamp(datetime.fromtimestamp(max(each, earliest), UTC)) for each in window)
         shown["RestoreWindow"] = {"EarliestTime": first, "LatestTime": last}
     return shown

@@ -104,8 +104,6 @@ class DatabaseSnapshotActions(Actions):
             require_status(OF_INSTANCES, source, "available")
             require_key(region, source)
             name, private = source["DBSnapshotIdentifier"], source["_lab"]
-            if source["SnapshotType"] != "automated":
-                private.pop("at", None)
             copy: InstanceSnapshot = {
                 **source,
                 "DBSnapshotIdentifier": identifier,

@@ -129,6 +129,7 @@ def take_image(plane: DatabasePlane, server: str, target: Path) -> None:
         end = log[-1]
         end.rename(end.with_name(end.name + PARTIAL))
         image = Image(label[1], end.name, layout.limits().ever)
+        servers.runtime.flush(work)
         make_image(servers.runtime, work, work / "pg_wal", image, target)
     finally:
         servers.runtime.remove_tree(work)
@@ -210,7 +211,7 @@ class DatabaseSnapshots(Keeper[InstanceSnapshot]):
         private, target = snapshot["_lab"], self.folder(snapshot)
         name = private["copy_of"]
         source = self.region.store.get(INSTANCE_SNAPSHOT, name)
-        if "at" in private:
+        if "at" in private and (source is None or source["SnapshotType"] == "automated"):
             # For an automated snapshot, which is a point in time in the instance's backup.
             export_moment(
                 self.region, private["plane"], snapshot["DBInstanceIdentifier"], target, private["at"]
@@ -262,11 +263,6 @@ def sweep_migrations(region: RegionState) -> None:
         named = any(restore.get("folder") == f"{MIGRATIONS}/{folder.name}" for restore in restores)
         if not named and time() - folder.stat().st_mtime > LONGEST_REQUEST:
             region.runtime.remove_tree(folder)
-
-
-def restores_folder(region: RegionState, resource_id: str) -> Path:
-    """The folder of the image that an instance is being restored from, if it belongs to no snapshot."""
-    return region.home.bucket / "db-restores" / resource_id.lower()
 
 
 def put_manual(

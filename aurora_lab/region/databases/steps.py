@@ -45,8 +45,14 @@ from aurora_lab.region.clusters.steps import PATIENCE_SECONDS
 from aurora_lab.region.databases.documents import new_server
 from aurora_lab.region.databases.modifications import apply_in_window
 from aurora_lab.region.databases.notices import end_changes, notify
-from aurora_lab.region.databases.snapshots import DatabaseSnapshots, restores_folder
-from aurora_lab.region.databases.worker import NO_CLUSTER, DatabaseWorker, Family, export_moment
+from aurora_lab.region.databases.snapshots import DatabaseSnapshots
+from aurora_lab.region.databases.worker import (
+    NO_CLUSTER,
+    DatabaseWorker,
+    Family,
+    export_moment,
+    restores_folder,
+)
 from aurora_lab.region.parameters.effects import group_values
 from aurora_lab.region.resources.documents import (
     INSTANCE,
@@ -139,6 +145,7 @@ def _made(worker: DatabaseWorker, member: Instance) -> bool:
     worker.database.strip(server)
     if member["_lab"]["standby"]:
         make_standby(worker, reread(worker, member))
+    worker.retain_wal(member)
     restored(worker, member)
     _settled(worker, member, "RDS-EVENT-0005")
     return True
@@ -171,7 +178,7 @@ def _delete(worker: DatabaseWorker, member: Instance) -> bool:
         if replica["DBInstanceStatus"] not in ("deleting", "creating"):
             part(worker, replica)
             return True
-    if replicas:
+    if replicas or (source_of(member) is None and worker.is_being_restored()):
         return False
     for server in servers_of(member):
         worker.set_serving(server, False)
@@ -245,7 +252,10 @@ def _stop(worker: DatabaseWorker, member: Instance) -> bool:
     if awaits_snapshot(worker, member):
         return False
     worker.background.wait()
+    if worker.backup.archive.window() is None:
+        worker.seal_backup(member)  # The first base backup needs a running server.
     stop_servers(worker, member)
+    worker.seal_backup(member)
     lab_seconds = MAX_STOPPED.total_seconds()
     again = datetime.now(UTC) + timedelta(seconds=worker.region.clock.real(lab_seconds))
     _settled(worker, member, "RDS-EVENT-0087", "stopped", AutomaticRestartTime=timestamp(again))

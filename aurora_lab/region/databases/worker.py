@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+import logging
 import math
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from time import monotonic
 
 from aurora_lab.cluster.archive import BackupError
 from aurora_lab.cluster.database import DatabaseBackup, DatabasePlane
 from aurora_lab.cluster.plane import Pulse
-from aurora_lab.cluster.types import InstanceSpec, Measurement
+from aurora_lab.cluster.types import ClusterError, InstanceSpec, Measurement
 from aurora_lab.region.clusters.documents import earliest_moment
 from aurora_lab.region.parameters.actions import effective_parameters
 from aurora_lab.region.resources.documents import INSTANCE, Instance, family, server_of, servers_of, source_of
@@ -18,7 +20,9 @@ from aurora_lab.region.state.region_state import RegionState
 from aurora_lab.region.workers.meters import Used
 from aurora_lab.region.workers.quiet import QUIET_AGAIN_SECONDS
 from aurora_lab.region.workers.worker import Worker, Workers, as_booted
+from aurora_lab.runtime.base import ToolError
 
+log = logging.getLogger(__name__)
 Family = list[Instance]
 """An instance, and its read replicas."""
 NextStep = Callable[["DatabaseWorker", Family], bool]
@@ -35,6 +39,7 @@ class DatabaseWorker(Worker[Family]):
         self.database = self.plane
         folder = region.home.bucket / "db-backups" / resource_id.lower()
         self.backup = DatabaseBackup(region.runtime, self.database, folder)
+        self.backup.archive.in_use = self.is_being_restored
         self._backed_up: tuple[Pulse | None, float] = (None, 0.0)
         """The primary's figures when the backup was last brought up to date, and until when that is enough."""
 
@@ -87,22 +92,50 @@ class DatabaseWorker(Worker[Family]):
         members = family(self.region.store, self.resource_id)
         return next((item for item in members if source_of(item) is None), None)
 
+    def is_being_restored(self) -> bool:
+        """Whether a new instance is to be made from this one's backup, and has no image of it yet."""
+        return any(
+            item["DBInstanceStatus"] == "creating"
+            and (item["_lab"].get("restore") or {}).get("resource") == self.resource_id
+            and not restores_folder(self.region, item["DbiResourceId"]).exists()
+            for item in self.region.store.view(INSTANCE).values()
+        )
+
+    def retain_wal(self, member: Instance) -> None:
+        """Before clients can write: have the instance's servers keep their WAL until the backup has it."""
+        if member["BackupRetentionPeriod"]:
+            self.backup.retain_wal(list(servers_of(member)))
+
+    def seal_backup(self, member: Instance) -> None:
+        """Archive the last commits of an instance that stops. If that fails, each restore tries again."""
+        if member["BackupRetentionPeriod"]:
+            try:
+                self.backup.seal(server_of(member))
+            except (ClusterError, ToolError, OSError) as error:
+                log.warning("the backup of %s is not up to date: %s", member["DBInstanceIdentifier"], error)
+            self._report_shrinking(member)
+
+    def _report_shrinking(self, member: Instance) -> None:
+        emit = partial(self.tell, category="backup")
+        self.backup.archive.report_shrinking(earliest_moment(self.region, member), emit)
+
     def _tend_backup(self) -> None:
         member, pulse = self.primary(), self.plane.pulse()
+        if member is not None and member["DBInstanceStatus"] == "stopped":
+            self.seal_backup(member)  # Earlier releases didn't, when they stopped it.
         if member is None or member["DBInstanceStatus"] != "available" or member["_lab"]["failover"]:
             return
-        if not member["BackupRetentionPeriod"]:
-            if self.backup.archive.folder.exists():
-                self.backup.archive.delete()
-        elif self.plane.running(server_of(member)):
-            # Nothing is removed while a restore uses the backup.
-            restores = [
-                item["_lab"].get("restore") or {} for item in self.region.store.view(INSTANCE).values()
-            ]
-            in_use = any(restore.get("resource") == self.resource_id for restore in restores)
-            earliest = 0.0 if in_use else earliest_moment(self.region, member)
-            if not self.backup.tend(server_of(member), earliest):
+        primary, *standbys = servers_of(member)
+        if not self.plane.running(primary):
+            return
+        if member["BackupRetentionPeriod"]:
+            answering = [each for each in standbys if not self.silent(each)]
+            done = self.backup.tend(primary, earliest_moment(self.region, member), answering)
+            self._report_shrinking(member)
+            if not done:
                 return
+        elif self.backup.archive.folder.exists():
+            self.backup.delete([primary, *standbys])
         self._backed_up = pulse, monotonic() + QUIET_AGAIN_SECONDS
 
     def source(self, member: Instance) -> Instance | None:
@@ -157,8 +190,12 @@ def export_moment(region: RegionState, resource: str, name: str, target: Path, u
     if member is None:
         raise BackupError(f"The DB instance {name} is gone, and its backup with it.")
     region.runtime.make_folder(target.parent)
-    server = server_of(member)
-    source.backup.export(target, server if source.plane.running(server) else None, until)
+    source.backup.export(target, server_of(member), until)
+
+
+def restores_folder(region: RegionState, resource_id: str) -> Path:
+    """The folder of the image that an instance is being restored from, if it belongs to no snapshot."""
+    return region.home.bucket / "db-restores" / resource_id.lower()
 
 
 def restorable(region: RegionState, instance: Instance) -> tuple[float, float] | None:

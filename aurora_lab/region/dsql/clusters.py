@@ -14,10 +14,12 @@ Each step can be repeated. Without a DSQL cluster there is no thread, no relay, 
 from __future__ import annotations
 
 import logging
+import math
 import threading
 from collections.abc import Callable
 from dataclasses import asdict
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from importlib.resources import files
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NotRequired, TypedDict
@@ -57,6 +59,10 @@ class DsqlPrivate(TypedDict):
     client_token: str | None
     restore: NotRequired[Restore]
     """Only until the cluster has its data."""
+    failure: NotRequired[str]
+    """Why it could not be restored."""
+    backed_up_until: NotRequired[float]
+    """Where the backup of a deleted cluster ends, if it lacks the last commits; in seconds since the epoch."""
 
 
 class DsqlCluster(GetClusterOutput):
@@ -254,7 +260,8 @@ def source_of(region: RegionState, asked: dict[str, Any]) -> tuple[DsqlCluster, 
         raise not_found(named)
     moment = _moment(target)
     earliest = _earliest(region, source)
-    if earliest is None or not earliest <= moment <= _end(source).timestamp():
+    latest = min(_end(source).timestamp(), source["_lab"].get("backed_up_until", math.inf))
+    if earliest is None or not earliest <= moment <= latest:
         why = "" if period(source) else " Its recovery period is 0 days."
         raise invalid(f"The point in time is outside the recovery window of cluster {named}.{why}")
     return source, moment
@@ -300,12 +307,14 @@ class Recovery:
 
     def tend(self, cluster: DsqlCluster) -> None:
         """Bring the backup of a running cluster up to date, or remove it if there should be none."""
-        backup = self._backup(cluster)
+        backup, name = self._backup(cluster), cluster["identifier"]
         if period(cluster):
-            earliest = datetime.now(UTC) - _length(self._region, cluster)
-            backup.tend(server_name(cluster["identifier"]), earliest.timestamp())
+            earliest = (datetime.now(UTC) - _length(self._region, cluster)).timestamp()
+            backup.tend(server_name(name), earliest)
+            # DSQL's API has no events.
+            backup.archive.report_shrinking(earliest, partial(log.warning, "DSQL cluster %s: %s", name))
         elif backup.archive.folder.exists():
-            backup.archive.delete()
+            backup.delete([server_name(name)])
 
     def restore(self, cluster: DsqlCluster) -> None:
         """Make the data of a new cluster from another one's backup. Raises BackupError."""
@@ -334,19 +343,21 @@ class Recovery:
         backup = self._backup(cluster)
         if not period(cluster):
             backup.archive.delete()
-        elif self._plane_of(cluster).running(server_name(name)):
+        else:
             try:
-                backup.take(server_name(name))
+                backup.seal(server_name(name))
             except Exception:
-                # A server that doesn't answer can be deleted, too. Its backup is a second old at most.
+                # A cluster whose files are damaged can be deleted, too: its recovery window ends earlier.
                 log.exception("the backup of DSQL cluster %s lacks its last moments", name)
+                cluster["_lab"]["backed_up_until"] = backup.archive.contents().latest
         del self._backups[name]
 
     def expire(self) -> None:
         """Remove the deleted clusters whose recovery period is over."""
         for cluster in self._region.store.all(DELETED):
             until = recoverable_until(self._region, cluster)
-            if until is None or until < datetime.now(UTC):
+            over = until is None or until < datetime.now(UTC)
+            if over and not self._is_being_restored(cluster["identifier"]):
                 Archive(self._region.runtime, _folder(self._region, cluster)).delete()
                 self._region.store.delete(DELETED, cluster["identifier"])
 
@@ -355,7 +366,14 @@ class Recovery:
         if name not in self._backups:
             folder = _folder(self._region, cluster)
             self._backups[name] = DatabaseBackup(self._region.runtime, self._plane_of(cluster), folder)
+            self._backups[name].archive.in_use = partial(self._is_being_restored, name)
         return self._backups[name]
+
+    def _is_being_restored(self, name: str) -> bool:
+        """Whether a new cluster is to be made from this one's backup."""
+        clusters = self._region.store.view(KIND).values()
+        restores = (each["_lab"].get("restore") for each in clusters if each["status"] == "CREATING")
+        return any(restore is not None and restore["source"] == name for restore in restores)
 
 
 if TYPE_CHECKING:
@@ -480,6 +498,8 @@ class DsqlClusters(Part):
 
     def problem(self, cluster: DsqlCluster) -> str:
         """Why a cluster's server isn't running; empty if no problem is known."""
+        if failure := cluster["_lab"].get("failure"):
+            return failure
         there, held = holder(self.region, cluster) or (self.region, cluster)
         keeper = there.part(DsqlClusters)._keeper
         return keeper.problem(held["identifier"]) if keeper is not None else ""
@@ -623,9 +643,9 @@ class _Keeper(Watcher):
         """Give a new cluster the data of another one. If that can't be done, it has failed."""
         try:
             self._recovery.restore(cluster)
-        except BackupError:
+        except BackupError as error:
             log.exception("DSQL cluster %s could not be restored", cluster["identifier"])
-            self._region.update(KIND, cluster["identifier"], _fail)
+            self._region.update(KIND, cluster["identifier"], partial(_fail, why=str(error)))
             return False
         return True
 
@@ -669,6 +689,7 @@ def _finish(cluster: DsqlCluster) -> None:
         cluster["_lab"].pop("restore", None)
 
 
-def _fail(cluster: DsqlCluster) -> None:
+def _fail(cluster: DsqlCluster, why: str) -> None:
     if cluster["status"] == "CREATING":
         cluster["status"], cluster["statusReason"] = "FAILED", {"error": "INTERNAL_ERROR"}
+        cluster["_lab"]["failure"] = f"It could not be restored: {why}"

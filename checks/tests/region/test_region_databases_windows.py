@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
+from itertools import pairwise
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -154,16 +155,18 @@ def test_an_automated_snapshot_has_the_data_of_its_moment(embedded_region: Local
 
     (made,) = eventually(snapshots, "it is made", 60.0)
     region.ask(host(region, name), "DROP TABLE kept")
-    rds.copy_db_snapshot(
-        SourceDBSnapshotIdentifier=made["DBSnapshotIdentifier"], TargetDBSnapshotIdentifier=copy
-    )
-    rds.get_waiter("db_snapshot_available").wait(
-        DBSnapshotIdentifier=copy, WaiterConfig={"Delay": 1, "MaxAttempts": 60}
-    )
-    for number, snapshot in enumerate((made["DBSnapshotIdentifier"], copy)):
+    # A copy's image has the WAL with that statement, too.
+    snapshots_and_copies = (made["DBSnapshotIdentifier"], copy, f"{copy}-of-copy")
+    for source, target in pairwise(snapshots_and_copies):
+        rds.copy_db_snapshot(SourceDBSnapshotIdentifier=source, TargetDBSnapshotIdentifier=target)
+        rds.get_waiter("db_snapshot_available").wait(
+            DBSnapshotIdentifier=target, WaiterConfig={"Delay": 1, "MaxAttempts": 60}
+        )
+    for number, snapshot in enumerate(snapshots_and_copies):
         rds.restore_db_instance_from_db_snapshot(
             DBInstanceIdentifier=f"{again}-{number}", DBSnapshotIdentifier=snapshot
         )
         available(region, f"{again}-{number}")
         assert region.ask(host(region, f"{again}-{number}"), "SELECT count(*) FROM kept") == [(5000,)]
-    rds.delete_db_snapshot(DBSnapshotIdentifier=copy)
+    for snapshot in snapshots_and_copies[1:]:
+        rds.delete_db_snapshot(DBSnapshotIdentifier=snapshot)
