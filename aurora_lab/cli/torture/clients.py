@@ -36,6 +36,8 @@ class Clients:
     """Sessions that run until `stop`. `table` must exist."""
 
     whoami = "SELECT aurora_db_instance_identifier()"
+    server = "aurora_db_instance_identifier()"
+    """SQL for the name of the server that acknowledges a write."""
 
     def __init__(self, arena: Arena, table: str) -> None:
         self.history = History()
@@ -45,7 +47,8 @@ class Clients:
         work = [
             *[(self._write, shown["endpoint"], PACE_SECONDS)] * WRITERS,
             *[(self._read, item["endpoint"], LOOK_SECONDS) for item in shown["instances"]],
-            *[(self._visit, shown["reader_endpoint"], LOOK_SECONDS)] * VISITORS,
+            *[(self._visit, shown["reader_endpoint"], LOOK_SECONDS)]
+            * (VISITORS if shown["reader_endpoint"] else 0),
         ]
         self._pulses = [
             Pulse(partial(session, host), pace, errors=arena.refusals) for session, host, pace in work
@@ -70,9 +73,9 @@ class Clients:
     def _write(self, host: str) -> Session:
         insert = sql.SQL("""
             INSERT INTO {} (n) VALUES (%s)
-            RETURNING aurora_db_instance_identifier(),
+            RETURNING {},
                       current_setting('server_version_num') || left(pg_walfile_name(pg_current_wal_lsn()), 8)
-        """).format(sql.Identifier(self._table))
+        """).format(sql.Identifier(self._table), sql.SQL(self.server))
         with self._connect(host) as connection:
             while True:
                 number, newest = self.history.send()

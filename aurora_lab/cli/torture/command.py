@@ -2,7 +2,8 @@
 
 It works like Jepsen: clients record the answers that they get (`clients.py`), a nemesis breaks things (`nemesis.py`),
 and after each round everything is repaired and the record is checked (`history.py`). In some rounds the cluster is also
-restored, and the copy is checked (`restores.py`). A cluster that doesn't recover is a violation, too.
+restored, and the copy is checked (`restores.py`). Between rounds, it is restored while it is stopped, or backtracked.
+A cluster that doesn't recover is a violation, too.
 """
 
 from __future__ import annotations
@@ -11,9 +12,10 @@ import random
 import sys
 import time
 from collections import Counter
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
+from datetime import timedelta
 from functools import partial
 from typing import TypeVar
 
@@ -21,11 +23,14 @@ import click
 from rich.console import Console
 
 from aurora_lab.cli.torture.clients import Clients
+from aurora_lab.cli.torture.dsql import DsqlArena, DsqlClients, DsqlRestore
 from aurora_lab.cli.torture.history import History, Seconds
+from aurora_lab.cli.torture.instance import InstanceArena, InstanceClients, InstanceRestore
 from aurora_lab.cli.torture.mysql import MySqlArena, MySqlClients
 from aurora_lab.cli.torture.nemesis import SLOW_REBOOT, Nemesis, Upgrades
-from aurora_lab.cli.torture.region import LOOK_SECONDS, UNANSWERED, Arena, arena
-from aurora_lab.cli.torture.restores import Restore, kind_of_restore
+from aurora_lab.cli.torture.region import CLUSTER, LOOK_SECONDS, UNANSWERED, Arena, arena
+from aurora_lab.cli.torture.restores import EACH, NEW_BASE, STOPPED, Restore, kind_of_restore
+from aurora_lab.cli.torture.single_primary import SinglePrimaryArena
 from aurora_lab.programs.cluster import READY_SECONDS
 from aurora_lab.region.home import Home, default_home
 from aurora_lab.region.outside import client
@@ -33,8 +38,16 @@ from aurora_lab.runtime.patience import wait_until
 
 T = TypeVar("T")
 
-ARENAS = {kind.engine: kind for kind in (Arena, MySqlArena)}
-CLIENTS = {Arena.engine: Clients, MySqlArena.engine: MySqlClients}
+ARENAS: dict[str, type[Arena]] = {kind.engine: kind for kind in (Arena, MySqlArena, InstanceArena, DsqlArena)}
+CLIENTS = {
+    Arena.engine: Clients,
+    MySqlArena.engine: MySqlClients,
+    InstanceArena.engine: InstanceClients,
+    DsqlArena.engine: DsqlClients,
+}
+RESTORES: dict[str, type[Restore]] = {InstanceArena.engine: InstanceRestore, DsqlArena.engine: DsqlRestore}
+WRITES = 100
+"""How many writes are acknowledged before a source is stopped, and on either side of a backtrack's moment."""
 ROUND = 10
 """The number of faults between two checks."""
 DEFAULT_FAULTS = 100
@@ -115,7 +128,11 @@ class Play:
                     self._there.delete()
                     self._there.make()
                 number += 1
-                self._round(number)
+                with self._there.watching_window(verdict.violations):
+                    self._round(number)
+                # Also after the last round, so that a short run has them, too.
+                if self._restores and (number % EACH == EACH - 1 or self._enough(verdict)):
+                    self._between_rounds(number)
         except KeyboardInterrupt:
             verdict.interrupted = True
         return verdict
@@ -125,19 +142,22 @@ class Play:
         endpoint = str(there.status()["endpoint"])
         insist(there, partial(there.make_table, table), "a table can be made")
         clients = CLIENTS[there.engine](there, table)
-        restore = None
-        if self._restores and (kind := kind_of_restore(number)):
-            restore = Restore(there, clients.history, table, f"restore {self._seed} {number}", kind)
+        restore = RESTORES.get(there.engine, Restore)
+        begin = partial(restore, there, clients.history, table, f"restore {self._seed} {number}")
+        kind = kind_of_restore(number, restore.snapshots) if self._restores else None
+        beside = begin(kind) if kind else None
+        after = begin(NEW_BASE) if self._restores and isinstance(there, SinglePrimaryArena) else None
         try:
-            self._strike(restore)
+            with there.loading():
+                self._strike(beside)
             self._settle(clients.history)
         except UNANSWERED as error:  # TimeoutError is one, too.
             verdict.violations.append(str(error))
         history = clients.stop()
         verdict.count(history)
-        if restore is not None:
-            verdict.violations += restore.finish()
-            verdict.restores.append(restore.title)
+        for each in filter(None, (beside, after)):
+            verdict.violations += each.finish()
+            verdict.restores.append(each.title)
         rows = rows_of(there, endpoint, table)
         if rows is None:
             verdict.violations.append("the cluster does not answer")
@@ -146,6 +166,60 @@ class Play:
         verdict.violations += history.violations(rows)
         if not history.acknowledged:
             verdict.violations.append("nothing was acknowledged")
+
+    def _between_rounds(self, number: int) -> None:
+        """Check the ways back that interrupt the clients."""
+        try:
+            if self._there.backtrack_window and not self.verdict.violations:
+                self._backtrack(f"backtracked_{number}")
+            if not self.verdict.violations:
+                self._restore_stopped(f"stopped_{number}")
+        except UNANSWERED as error:
+            self.verdict.violations.append(str(error))
+
+    @contextmanager
+    def _writing(self, table: str) -> Iterator[History]:
+        """Have clients write to a new table. Raises TimeoutError."""
+        there = self._there
+        insist(there, partial(there.make_table, table), "a table can be made")
+        clients = CLIENTS[there.engine](there, table)
+        try:
+            there.until(lambda: len(clients.history.acknowledged) > WRITES, "the cluster takes writes")
+            yield clients.history
+        finally:
+            clients.stop()
+
+    def _restore_stopped(self, table: str) -> None:
+        """Stop the source under its clients: its copy must have the very last commits."""
+        there = self._there
+        with self._writing(table) as history:
+            there.stop_source()
+        restore = RESTORES.get(there.engine, Restore)(there, history, table, f"{self._seed} {table}", STOPPED)
+        self.verdict.violations += restore.finish()
+        self.verdict.restores.append(restore.title)
+        there.start_source()
+
+    def _backtrack(self, table: str) -> None:
+        """Backtrack into the clients' writes, and then forward again: every instance must have just that moment."""
+        there = self._there
+        with self._writing(table) as history:
+            middle = history.moment()
+            there.until(lambda: len(history.acknowledged) > middle.acknowledged + WRITES, "more is written")
+        for moment in (middle, history.moment()):
+            title = f"by a backtrack to {moment.at:%H:%M:%S.%f}"[:-3]
+            self.verdict.restores.append(title)
+            there.rds.backtrack_db_cluster(DBClusterIdentifier=CLUSTER, BacktrackTo=moment.at, Force=True)
+            there.wait()
+            # The API drops the microseconds.
+            since = history.moment_before(moment.at - timedelta(milliseconds=1))
+            for instance in there.status()["instances"]:
+                rows = insist(
+                    there, partial(there.rows, instance["endpoint"], table), f"{instance['id']} answers"
+                )
+                wrong = history.violations_of_restored(rows, since, moment)
+                self.verdict.violations += [
+                    f"restored {title}, on {instance['id']}: {each}" for each in wrong
+                ]
 
     def _strike(self, restore: Restore | None) -> None:
         """Cause a round's faults, and undo them. Raises TimeoutError."""
@@ -207,7 +281,13 @@ def rows_of(there: Arena, endpoint: str, table: str) -> list[int] | None:
 @click.option("--seed", type=int, help="Play the same faults again (default: another each time).")
 @click.option("--minutes", type=click.FloatRange(0.1), help="How long.")
 @click.option("--faults", type=click.IntRange(1), help=f"How many faults (default {DEFAULT_FAULTS}).")
-@click.option("--engine", type=click.Choice(list(ARENAS)), default=Arena.engine, show_default=True)
+@click.option(
+    "--engine",
+    type=click.Choice(list(ARENAS)),
+    default=Arena.engine,
+    show_default=True,
+    help="An Aurora cluster, a Multi-AZ RDS instance (postgres), or a DSQL cluster.",
+)
 @click.option("--disk", is_flag=True, help="On disk, where flushes take time; not in memory.")
 @click.option("--keep", is_flag=True, help="Keep the region's folder where something is wrong.")
 def torture_command(
@@ -217,6 +297,8 @@ def torture_command(
 
     It writes through the cluster endpoint and reads from each instance. A reader that serves must have all writes
     of more than ten seconds ago, and a cluster that is restored to a moment all writes until then, and no later ones.
+    It is also restored while it is stopped (DSQL: deleted), and Aurora MySQL is backtracked. An RDS instance and a DSQL
+    cluster get bulk loads, and are restored to the moment at which their backup makes a new base.
 
     It works on a region of its own in a temporary folder, and ends it; yours is not touched. The seed decides
     what is broken and when. The exit code is 1 if something was lost, a reader was stale, or the cluster did not

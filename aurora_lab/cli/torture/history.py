@@ -200,6 +200,13 @@ class History:
         with self._lock:
             return Moment(datetime.now(UTC), len(self.acknowledged), self.sent)
 
+    def moment_before(self, at: datetime) -> Moment:
+        """A past moment, with the writes that were certainly acknowledged by then."""
+        with self._lock:
+            # The wall clock is read last, so that any delay in between counts fewer writes.
+            then = monotonic() - (datetime.now(UTC) - at).total_seconds()
+            return Moment(at, sum(each.real < then for each in self.acknowledged.values()), self.sent)
+
     def violations(self, rows: Sequence[int]) -> list[str]:
         """All violations, given the table's final rows."""
         there = set(rows)

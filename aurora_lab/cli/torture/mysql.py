@@ -21,6 +21,7 @@ class MySqlArena(Arena, MySqlCluster):
     """A cluster of MySQL servers."""
 
     pace = 4.0
+    backtrack_window = 259_200
     refusals = (pymysql.Error, OSError, client.RegionError)
     faults = (*["writer"] * 4, "frozen writer", SLOW_REBOOT, "reader", "az", "region", "machine")
 

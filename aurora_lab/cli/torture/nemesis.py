@@ -17,6 +17,11 @@ down. A fault counts if it has ended or halted a process; until there is one, it
     left behind           an AZ and one more are away: nothing may be acknowledged. Then they come back, the
                           other three go, and the writer is killed
     upgrade               beside all this, now and then
+
+An RDS instance also has these:
+
+    standby               its standby is killed
+    reboot, failover      it is rebooted, without or with a failover
 """
 
 from __future__ import annotations
@@ -40,6 +45,7 @@ from aurora_lab.runtime.patience import until, wait_until
 from aurora_lab.runtime.processes import freeze
 
 SLOW_REBOOT = "slow reboot"
+STANDBY, REBOOT, FAILOVER = "standby", "reboot", "failover"
 KINDS = (
     *["writer"] * 5,
     *["frozen writer", "reader", "node", "node", "pause", "destroy", "az", "region", "machine", "power"],
@@ -113,9 +119,11 @@ class Nemesis:
 
     def _prepare(self, kind: str) -> None:
         """Wait for what a fault needs. Raises TimeoutError."""
-        if kind == SLOW_REBOOT:
+        if kind in (SLOW_REBOOT, REBOOT, FAILOVER):
             self.undo()
             self._arena.wait()
+        elif kind in ("az", STANDBY) and STANDBY in self._arena.faults:
+            self.undo()  # An RDS instance has only two AZs.
         elif kind in ("destroy", *SWAPS):
             self.undo()
             self._arena.until(lambda: self._room(MOST_AWAY), "every storage node is in sync", IN_SYNC_SECONDS)
@@ -126,7 +134,9 @@ class Nemesis:
             return self._kill_region(kind)
         if kind == SLOW_REBOOT:
             return self._reboot()
-        if kind in ("writer", "frozen writer", "reader", "stuck"):
+        if kind in (REBOOT, FAILOVER):
+            return self._reboot_instance(failover=kind == FAILOVER)
+        if kind in ("writer", "frozen writer", "reader", STANDBY, "stuck"):
             return self._hit_instance(kind)
         return self._hit_nodes(kind)
 
@@ -135,7 +145,10 @@ class Nemesis:
         arena = self._arena
         try:
             happened = arena.kill_region() if kind == "region" else arena.kill_everything() > 0
-            if kind == "power":
+            if kind == "power" and (files := arena.unflushed_files()) is not None:
+                for file in files:
+                    _tear(file, self._random)
+            elif kind == "power":
                 happened = cut_power(arena.home.data, self._random) > 0
         finally:
             arena.start()  # without a region, nothing can be broken any more
@@ -149,7 +162,7 @@ class Nemesis:
                 return False
             self._pause(0.1, 0.6)
         writer, readers = arena.roles()
-        name = self._random.choice(readers) if kind == "reader" else writer
+        name = self._random.choice(readers) if kind in ("reader", STANDBY) else writer
         happened = arena.hit("instance", name, "pause" if kind == "frozen writer" else "kill")
         self._resume()
         return happened
@@ -162,7 +175,7 @@ class Nemesis:
             self.undo()
             return False
         if kind == "az":
-            return self._away("az", f"{self._arena.info.region}{self._random.choice('abc')}", "kill")
+            return self._away("az", self._random.choice(self._arena.zones()), "kill")
         return self._away("storage-node", self._random.choice(NAMES), "kill" if kind == "node" else kind)
 
     def _reboot(self) -> bool:
@@ -178,6 +191,13 @@ class Nemesis:
             self._stuck += freeze(process)
         self._pause(*REBOOT_SECONDS)
         self._resume()
+        return bool(before)
+
+    def _reboot_instance(self, *, failover: bool) -> bool:
+        arena = self._arena
+        before = arena.processes(CLUSTER)
+        arena.rds.reboot_db_instance(DBInstanceIdentifier=CLUSTER, ForceFailover=failover)
+        arena.until(lambda: all(map(stands, before)), "the primary stops for its reboot")
         return bool(before)
 
     def _resume(self) -> None:

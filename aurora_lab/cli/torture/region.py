@@ -7,6 +7,7 @@ import os
 import signal
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from datetime import datetime
 from pathlib import Path
 from typing import Any
 
@@ -54,6 +55,10 @@ class Arena(ProgramCluster):
     """How much longer than PostgreSQL a server takes to recover: faults come as much more slowly."""
     faults: tuple[str, ...] = ()
     """The kinds of faults, if they aren't all of the nemesis's."""
+    stopped = "stopped"
+    """What `stop_source` makes of it."""
+    backtrack_window = 0
+    """In lab seconds; 0 if it can't be backtracked."""
 
     def __init__(self, folder: Path) -> None:
         super().__init__(Home(folder), CLUSTER, Login(USER, PASSWORD))
@@ -72,7 +77,8 @@ class Arena(ProgramCluster):
 
     def make(self) -> None:
         """Create the cluster, and return when it is available."""
-        made = self.create(INSTANCES, CLASS)
+        backtrack = {"BacktrackWindow": self.backtrack_window} if self.backtrack_window else {}
+        made = self.create(INSTANCES, CLASS, **backtrack)
         instances = self.rds.describe_db_instances()["DBInstances"]
         resources = {each["DBInstanceIdentifier"]: each["DbiResourceId"].lower() for each in instances}
         self._resources = {**resources, CLUSTER: made["DbClusterResourceId"].lower()}
@@ -102,7 +108,48 @@ class Arena(ProgramCluster):
             found = connection.execute(sql.SQL("SELECT n FROM {}").format(sql.Identifier(table)))
             return [n for (n,) in found]
 
+    # Its backup.
+
+    def earliest_restorable(self) -> datetime | None:
+        (source,) = self.rds.describe_db_clusters(DBClusterIdentifier=CLUSTER)["DBClusters"]
+        earliest: datetime | None = source.get("EarliestRestorableTime")
+        return earliest
+
+    def stop_source(self) -> None:
+        """Stop it, so that only its backup and its files are left. Raises one of UNANSWERED."""
+        self.rds.stop_db_cluster(DBClusterIdentifier=CLUSTER)
+        self.until(lambda: self.status()["status"] == "stopped", f"{CLUSTER} stops")
+
+    def latest_of_stopped(self) -> datetime | None:
+        """The moment to ask for after `stop_source`; None for the latest restorable time."""
+        return None
+
+    def start_source(self) -> None:
+        """Undo `stop_source`. Raises one of UNANSWERED."""
+        self.rds.start_db_cluster(DBClusterIdentifier=CLUSTER)
+        self.wait()
+
+    def newest_base(self) -> float:
+        """When the base backup that `loading` has caused was made; 0 if there is no such load."""
+        return 0.0
+
+    def loading(self) -> contextlib.AbstractContextManager[None]:
+        """Run a bulk load beside a round's faults. An Aurora cluster's clients write enough by themselves."""
+        return contextlib.nullcontext()
+
+    def watching_window(self, _violations: list[str]) -> contextlib.AbstractContextManager[None]:
+        """Check the restore window over a round. An Aurora cluster's may shrink: upgrades begin a new backup."""
+        return contextlib.nullcontext()
+
     # Ways to hurt it.
+
+    def zones(self) -> list[str]:
+        """The AZs that it has something in."""
+        return [f"{self.info.region}{letter}" for letter in "abc"]
+
+    def unflushed_files(self) -> list[Path] | None:
+        """The files that a power cut may tear; None for all but an Aurora volume's (`cut_power`)."""
+        return None
 
     def hit(self, kind: str, name: str, action: str) -> bool:
         """As `fault`. Returns whether a process that it is about ended, or stands still.

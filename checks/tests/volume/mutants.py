@@ -12,9 +12,11 @@ import sys
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 from aurora_lab.cli.torture.region import SCALE, Arena
-from aurora_lab.cluster import promotion
+from aurora_lab.cluster import archive, promotion
+from aurora_lab.cluster.database import DatabaseBackup
 from aurora_lab.cluster.quorum import NAMES
 from aurora_lab.cluster.storage_nodes import StorageNodes
 from aurora_lab.region import daemon
@@ -31,7 +33,31 @@ def no_hand_over() -> None:
     promotion.hand_over = lambda *_arguments: None
 
 
+def gap_before_new_base() -> None:
+    """An RDS instance or a DSQL cluster archives only from its new base's first segment on, and nothing notices."""
+    base_backup = archive.base_backup
+    copy_segments, first_logs = DatabaseBackup._copy_segments, {}
+
+    def remember_start(servers: Any, server: str, data: Path) -> str:
+        first_logs[server] = base_backup(servers, server, data)
+        return first_logs[server]
+
+    def from_new_base(
+        self: DatabaseBackup, server: str, timeline: int, lsn: int, first: str = "", **more: int
+    ) -> bool:
+        known = [base.first_log for base in self.archive.contents().bases]
+        newest = max([*known, first_logs.get(server, "")], key=lambda name: name[8:])
+        return copy_segments(self, server, timeline, lsn, first or newest, **more)
+
+    archive.base_backup = remember_start
+    DatabaseBackup._copy_segments = from_new_base
+    archive.Archive.drop_bases_before_gap = lambda _self: None
+    archive.require_complete_replay = lambda *_arguments: None
+
+
 MUTANTS: dict[str, Callable[[], None]] = {"quorum-of-one": quorum_of_one, "no-hand-over": no_hand_over}
+BACKUP_MUTANTS: dict[str, Callable[[], None]] = {"gap-before-new-base": gap_before_new_base}
+"""Those of RDS instances and DSQL clusters."""
 
 
 class MutantArena(Arena):
@@ -60,11 +86,11 @@ class MutantArena(Arena):
         assert ready, f"the mutant did not start; see {self.home.log}"
 
 
-def mutant_arena(name: str) -> Callable[[Path], Arena]:
-    """What makes an arena with this mutant."""
-    return partial(MutantArena, mutant=name)
+def mutant_arena(name: str, kind: type[Arena] = Arena) -> Callable[[Path], Arena]:
+    """What makes an arena of that kind with this mutant."""
+    return partial(type("Mutated", (MutantArena, kind), {}), mutant=name)
 
 
 if __name__ == "__main__":
-    MUTANTS[sys.argv[1]]()
+    {**MUTANTS, **BACKUP_MUTANTS}[sys.argv[1]]()
     sys.exit(daemon.main(sys.argv[2:]))
