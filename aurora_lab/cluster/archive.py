@@ -118,6 +118,10 @@ class Archive:
             return None
         return found.bases[0].at, max(found.latest, found.bases[0].at)
 
+    def is_needed(self) -> bool:
+        """Whether it has bases that an accepted restore may need."""
+        return bool(self.contents().bases) and self.in_use()
+
     def has(self, segment: Path) -> bool:
         return (self.log / segment.name).exists()
 
@@ -288,6 +292,9 @@ class Archive:
         does, the log since its old beginning stays, and earlier moments are no longer offered.
         """
         with self.steady:
+            self.change_base(
+                data, at=at
+            )  # At once: a restore that is accepted from now on waits until the end.
             for file in [path for path in data.rglob("*") if path.is_file()]:
                 if file.name.startswith(".") or (
                     file.parent.name == "pg_wal" and SEGMENT.fullmatch(file.name)
@@ -296,7 +303,6 @@ class Archive:
                 elif file.stat().st_nlink > 1:
                     copy_file(file, file)  # Images keep the file as it is.
             self.runtime.flush(data)
-            self.change_base(data, at=at)
             yield
 
     def change_base(self, data: Path, **fields: Any) -> None:

@@ -141,14 +141,14 @@ class Backup:
         with self._taking:
             self.archive.drop_bases_before_gap()
         due = self._due()
-        if due in (self._close_gap, self._advance) and self.archive.in_use():
+        if due in (self._start_over, self._advance) and self.archive.is_needed():
             return False
         if due and monotonic() > self._not_before and self._records.epoch():
             self._not_before = monotonic() + RETRY_SECONDS
             due()
             self._not_before = 0.0
         self.archive.prune(earliest)
-        return not self._waits_for_pause()
+        return not self._waits_for_pause() and not (due == self._start_over and self._gap())
 
     def make_base(self) -> None:
         """Make a newer base from the last one and the log since or, if log is missing, from an instance.
@@ -167,7 +167,7 @@ class Backup:
         """The way in which a newer base has to be made now, if any."""
         bases = self.archive.contents().bases
         if not bases or self._gap():
-            return self._close_gap
+            return self._start_over
         if self._waits_for_pause() and self._is_quiet():
             return self._base_after_pause
         behind = self.archive.log_bytes(bases[-1].end_log)
@@ -215,12 +215,18 @@ class Backup:
             self._sweep()
             self._base_of_log(position)
 
-    def _close_gap(self) -> None:
-        """Take a base from an instance if log is missing, unless another thread has just done so."""
+    def _start_over(self) -> None:
+        self._close_gap(unless=self.archive.is_needed)
+
+    def _close_gap(self, unless: Callable[[], bool] = lambda: False) -> None:
+        """Take a base from an instance if log is missing, unless another thread has just done so.
+
+        If `unless` holds when the copy is complete, the old bases stay in its place.
+        """
         with self.archive.steady:
             if self._gap():
                 self._sweep()
-                self._base_of_instance()
+                self._base_of_instance(unless)
 
     def _sweep(self) -> None:
         layout = self._servers.layout
@@ -342,12 +348,13 @@ class Backup:
             start = log_copies.start_of(end, SEGMENT_BYTES)
             reach = position if start < position <= start + SEGMENT_BYTES else start
             first_log = replay.forward(servers, image, data, reach)
+            runtime.flush(data)
             self._add(data, Base("", first_log, end, at))
             log.info("a base of the backup was made of %s and the log until %s", base.first_log, end)
         finally:
             runtime.remove_tree(work)
 
-    def _base_of_instance(self) -> None:
+    def _base_of_instance(self, unless: Callable[[], bool]) -> None:
         servers = self._servers
         layout = servers.layout
         running = [name for name in layout.names() if servers.find(name) is not None]
@@ -360,6 +367,9 @@ class Backup:
         work = layout.new(layout.volume / "base")
         try:
             first_log = replay.base_backup(servers, source, work)
+            servers.runtime.flush(work)
+            if unless():
+                return
             self._add(work, Base("", first_log, first_log, time()), anew=True)
             log.info("a base of the backup was taken from %s, because log before it is missing", source)
         finally:
@@ -367,7 +377,6 @@ class Backup:
 
     def _add(self, data: Path, base: Base, *, anew: bool = False) -> None:
         archive, layout = self.archive, self._servers.layout
-        self._servers.runtime.flush(data)
         with archive.lock:
             if not layout.folder.exists():
                 raise ClusterError("The cluster was deleted while a base of its backup was being made.")

@@ -17,7 +17,7 @@ from __future__ import annotations
 
 import logging
 import threading
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 from time import time
@@ -303,10 +303,11 @@ class DatabaseBackup:
                 behind = self._behind()
                 if self.archive.is_worth_a_base(behind, MOST_LOG_BYTES if waits else BASE_BYTES):
                     self._add_base(server, anew=False)
-            elif waits or (self.archive.contents().bases and self.archive.in_use()):
+            elif waits or self.archive.is_needed():
                 waits = True
             else:
-                self._start_over(server)
+                self._start_over(server, unless=self.archive.is_needed)
+                waits = not self._reached[0]
             self.retain_wal([server, *standbys], self._reached[1] or self._seen)
             self.archive.drop_bases_before_gap()
             self.archive.prune(earliest)
@@ -414,14 +415,15 @@ class DatabaseBackup:
             self.archive.add_partial(current, file.read_bytes()[:written], file.stat())
         return True
 
-    def _start_over(self, server: str) -> None:
+    def _start_over(self, server: str, unless: Callable[[], bool] = lambda: False) -> None:
+        """Replace all bases by a new one. If `unless` holds when that is complete, the old ones stay."""
         self._slots.pop(server, None)  # Its slot may have been dropped.
         self.retain_wal([server])
         if self._is_large():  # No restore uses it any more, and the disk needn't have room for both.
             self.archive.drop_bases(KEPT_BYTES)
-        self._add_base(server, anew=True)
+        self._add_base(server, anew=True, unless=unless)
 
-    def _add_base(self, server: str, *, anew: bool) -> None:
+    def _add_base(self, server: str, *, anew: bool, unless: Callable[[], bool] = lambda: False) -> None:
         servers, layout = self._plane.servers, self._plane.layout
         servers.sweep(*layout.rubbish(layout.volume / "backup-base"))
         work = layout.new(layout.volume / "backup-base")
@@ -430,6 +432,8 @@ class DatabaseBackup:
             at = time()
             self._await_standby(server)
             servers.runtime.flush(work)
+            if unless():
+                return
             if not self._copy_log(server, first if anew else ""):
                 raise ClusterError(f"The WAL that a new base backup of {server} needs is gone.")
             self.archive.move_in(work, Base("", first, first, at), anew=anew)

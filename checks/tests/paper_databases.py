@@ -68,6 +68,7 @@ class PaperArchive:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.moments: tuple[float, float] | None = None
+        self.in_use = lambda: False
 
     def window(self) -> tuple[float, float] | None:
         return self.moments
@@ -75,6 +76,9 @@ class PaperArchive:
     def note_nothing_new(self, latest: float) -> None:
         assert self.moments is not None
         self.moments = (self.moments[0], max(latest, self.moments[1]))
+
+    def is_needed(self) -> bool:
+        return self.moments is not None and self.in_use()
 
     def report_shrinking(self, _earliest: float, _emit: object) -> None:
         """It never shrinks."""

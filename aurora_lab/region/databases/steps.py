@@ -178,7 +178,7 @@ def _delete(worker: DatabaseWorker, member: Instance) -> bool:
         if replica["DBInstanceStatus"] not in ("deleting", "creating"):
             part(worker, replica)
             return True
-    if replicas or (source_of(member) is None and worker.is_being_restored()):
+    if replicas or (source_of(member) is None and worker.backup.archive.is_needed()):
         return False
     for server in servers_of(member):
         worker.set_serving(server, False)

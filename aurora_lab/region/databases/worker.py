@@ -39,7 +39,7 @@ class DatabaseWorker(Worker[Family]):
         self.database = self.plane
         folder = region.home.bucket / "db-backups" / resource_id.lower()
         self.backup = DatabaseBackup(region.runtime, self.database, folder)
-        self.backup.archive.in_use = self.is_being_restored
+        self.backup.archive.in_use = self._is_being_restored
         self._backed_up: tuple[Pulse | None, float] = (None, 0.0)
         """The primary's figures when the backup was last brought up to date, and until when that is enough."""
 
@@ -92,7 +92,7 @@ class DatabaseWorker(Worker[Family]):
         members = family(self.region.store, self.resource_id)
         return next((item for item in members if source_of(item) is None), None)
 
-    def is_being_restored(self) -> bool:
+    def _is_being_restored(self) -> bool:
         """Whether a new instance is to be made from this one's backup, and has no image of it yet."""
         return any(
             item["DBInstanceStatus"] == "creating"

@@ -47,6 +47,12 @@ class Instance:
         for server in servers * 2:
             self.plane.servers.sessions.rows(server.name, "CHECKPOINT", seconds=60.0)
 
+    def lose_a_segment(self) -> None:
+        """Remove the newest finished segment from the primary, before the backup has it."""
+        sql = "SELECT pg_walfile_name(pg_current_wal_lsn() - 1048576)"
+        ((lost,),) = self.plane.servers.sessions.rows(self.primary.name, sql)
+        (self.plane.layout.data(self.primary.name) / "pg_wal" / lost).unlink()
+
     def export(self, until: float | None) -> Path:
         image = self.images / str(time.time())
         self.backup.export(image, self.primary.name, until)
@@ -129,16 +135,30 @@ def test_a_replay_that_stops_short_is_an_error(instance: Instance, damage: str) 
 def test_lost_wal_starts_the_backup_over_and_says_so(instance: Instance) -> None:
     server, emitted = instance.primary.name, list[str]()
     before = instance.write(1, 2, 3)
-    ((lost,),) = instance.plane.servers.sessions.rows(
-        server, "SELECT pg_walfile_name(pg_current_wal_lsn() - 1048576)"
-    )
-    (instance.plane.layout.data(server) / "pg_wal" / lost).unlink()
+    instance.lose_a_segment()
     instance.backup.tend(server, 0.0)
     instance.backup.archive.report_shrinking(0.0, emitted.append)
     earliest, _ = instance.backup.archive.window() or (0.0, 0.0)
     assert earliest > before
     assert emitted == [archive.shrinking_message(earliest, archive.MISSING_LOG)]
     assert instance.restore(earliest) == [1, 2, 3]
+
+
+def test_a_restore_accepted_while_the_backup_starts_over_gets_its_moment(
+    instance: Instance, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    base_backup, moment = archive.base_backup, instance.write(1)
+    instance.backup.tend(instance.primary.name, 0.0)
+    instance.write(2, 3, 4)
+    instance.lose_a_segment()
+
+    def while_a_restore_is_accepted(*arguments: Any) -> str:
+        instance.backup.archive.in_use = lambda: True
+        return base_backup(*arguments)
+
+    monkeypatch.setattr(archive, "base_backup", while_a_restore_is_accepted)
+    assert not instance.backup.tend(instance.primary.name, 0.0)
+    assert instance.restore(moment) == [1]
 
 
 def test_the_slot_follows_the_archive_and_goes_with_it(instance: Instance) -> None:
