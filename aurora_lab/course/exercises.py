@@ -66,6 +66,10 @@ class Mistake(Exception):  # noqa: N818 - a mistake is not an error of the progr
         """Why it matters; for a mistake that is not among the exercise's known wrong answers."""
 
 
+class Pending(Mistake):
+    """Not solved yet, but it may be in a moment without another step by the learner. A grader waits for that."""
+
+
 @dataclass(frozen=True, slots=True)
 class Wrong:
     """A known wrong answer: what it does, and what to tell the learner who did it."""

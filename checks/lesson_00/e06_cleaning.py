@@ -1,4 +1,4 @@
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
 from ..looks import names
@@ -72,7 +72,7 @@ def check_cleaning(region: RegionView, _evidence: Evidence) -> Passed:
             "Neither the instance nor the cluster.",
         )
     if cluster["Status"] == "deleting":
-        raise Mistake(
+        raise Pending(
             "not-gone-yet",
             f"`{CLUSTER}` is being deleted.",
             "It is gone.",
@@ -80,7 +80,7 @@ def check_cleaning(region: RegionView, _evidence: Evidence) -> Passed:
         )
     left = region.instances(CLUSTER)
     if left and {item["DBInstanceStatus"] for item in left.values()} == {"deleting"}:
-        raise Mistake(
+        raise Pending(
             "not-gone-yet",
             f"Still being deleted: `{names(left)}`.",
             "Neither the instance nor the cluster.",

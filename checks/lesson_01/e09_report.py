@@ -1,4 +1,4 @@
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
 from ..looks import cluster_of, led_to, names, running_writer
@@ -106,7 +106,7 @@ def check_report(region: RegionView, _evidence: Evidence) -> Passed:
     writer = running_writer(region, cluster)
     here, there = orders(region, "bakery-report", 1, 2000), orders(region, writer, 1, 2000)
     if len(here) != len(there):
-        raise Mistake("behind", f"`bakery-report` shows {len(here)} of {len(there)} orders.", "All of them.")
+        raise Pending("behind", f"`bakery-report` shows {len(here)} of {len(there)} orders.", "All of them.")
     return Passed(
         f"bakery-report (db.serverless) shows all {len(here)} orders, just like {writer} "
         f"({found[writer]['DBInstanceClass']})."

@@ -1,6 +1,6 @@
 from collections import Counter
 
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView, SqlError
 
 from ..looks import cluster_of, names, writer_of
@@ -78,7 +78,7 @@ def check_readers(region: RegionView, _evidence: Evidence) -> Passed:
     on_writer = books(region, writer)
     for name in sorted(READERS):
         if books(region, name) != on_writer:
-            raise Mistake(
+            raise Pending(
                 "behind", f"`{name}` doesn't show all the books yet.", "The writer's rows on every reader."
             )
     return Passed(f"{seen}. All three show the same {sum(on_writer.values())} books.")

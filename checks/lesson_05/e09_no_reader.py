@@ -1,4 +1,4 @@
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
 from ..looks import cluster_of, deleted_at, led_to, names, writer_of
@@ -54,7 +54,7 @@ def check_no_reader(region: RegionView, _evidence: Evidence) -> Passed:
     found = region.instances(CLUSTER)
     readers = set(found) - {writer}
     if readers and {found[name]["DBInstanceStatus"] for name in readers} == {"deleting"}:
-        raise Mistake(
+        raise Pending(
             "not-gone-yet",
             f"{names(readers)}: being deleted.",
             "Only the writer.",

@@ -1,4 +1,4 @@
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
 from ..looks import deleted_at, names
@@ -59,7 +59,7 @@ def check_cleaning(region: RegionView, _evidence: Evidence) -> Passed:
             )
         return Passed(f"The event log says that `{CLUSTER}` was deleted. Nothing is left of it.")
     if cluster["Status"] == "deleting":
-        raise Mistake(
+        raise Pending(
             "still-deleting",
             "The cluster is being deleted.",
             "It's gone.",

@@ -1,4 +1,4 @@
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
 from ..looks import available, cluster_of
@@ -83,7 +83,7 @@ def check_awake(region: RegionView, evidence: Evidence) -> Passed:
         )
     if not sleeps(region, WRITER):
         if [text for _, text in told(region, WRITER)[-1:]] == [PAUSING]:
-            raise Mistake(
+            raise Pending(
                 "pausing", f"`{WRITER}` has begun to pause.", "It's paused.", "Check again in a moment."
             )
         found = rows(
@@ -100,7 +100,7 @@ def check_awake(region: RegionView, evidence: Evidence) -> Passed:
                 "The tills are gone, but any connection keeps it awake. Is this one of yours, in a cell or a terminal? "
                 "Close it, then wait.",
             )
-        raise Mistake(
+        raise Pending(
             "not-yet",
             f"`{WRITER}` is awake, and `purser` has no connection to it.",
             "It's paused.",

@@ -1,4 +1,4 @@
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
 from ..looks import names, number
@@ -74,7 +74,7 @@ def check_first(region: RegionView, evidence: Evidence) -> Passed:
             'Run `add("rail-2", size="db.t4g.medium")`, and the same for rail-3.',
         )
     if not found:
-        raise Mistake(
+        raise Pending(
             "still-at-the-writer",
             f"The cluster's readers: {names(readers)}. Auto scaling hasn't added any.",
             "Passengers on the readers, so that auto scaling adds more.",

@@ -1,4 +1,4 @@
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
 from ..looks import alone, names, words
@@ -87,7 +87,7 @@ def check_night(region: RegionView, evidence: Evidence) -> Passed:
     if target["MinCapacity"] != 0:
         raise Mistake("still-held", f"The minimum is {target['MinCapacity']}.", "0.")
     if own(readers):
-        raise Mistake(
+        raise Pending(
             "not-yet",
             f"There are {len(readers)} readers, {len(own(readers))} of them added by auto scaling.",
             "Only yours.",

@@ -1,7 +1,7 @@
 import re
 from datetime import datetime
 
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
 from ..looks import moment
@@ -82,7 +82,7 @@ def check_move(region: RegionView, _evidence: Evidence) -> Passed:
     made = planned(every)
     last = {move.to: move for move in made}
     if world["Status"] == "switching-over" and not (made and made[-1].to == "oregon"):
-        raise Mistake(
+        raise Pending(
             "on-the-way",
             "The writer is being moved right now.",
             "It moved to `ireland`, then back to `oregon`.",

@@ -1,7 +1,7 @@
 import re
 from datetime import timedelta
 
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
 from ..looks import led_to
@@ -91,7 +91,7 @@ def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
     if "ireland" not in members(world):
         raise Mistake("alone", "`ireland` has left `tickets`, and is on its own.", expected)
     if world["Status"] != "available":
-        raise Mistake(
+        raise Pending(
             "on-the-way",
             "The writer is being moved right now.",
             expected,

@@ -1,4 +1,4 @@
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
 from ..looks import number
@@ -96,7 +96,7 @@ def check_home(region: RegionView, evidence: Evidence) -> Passed:
     now = writer_of(world)
     home = at_home(region, "oregon").cluster("oregon")
     if now != "oregon" and world["Status"] != "available":
-        raise Mistake(
+        raise Pending(
             "on-the-way",
             f"{seen} `{now}` is the writer, and a move is in progress.",
             "`oregon` is the writer again.",

@@ -2,7 +2,7 @@ from collections.abc import Iterable
 from datetime import datetime
 from typing import Any
 
-from aurora_lab.course.exercises import Mistake
+from aurora_lab.course.exercises import Mistake, Pending
 from aurora_lab.course.region_view import Document, Login, RegionView
 
 from ..looks import cluster_of, moment, rows_of, writer_of
@@ -59,7 +59,7 @@ def branch_of(region: RegionView) -> Document:
             "another one.",
         )
     if branch["Status"] != "available":
-        raise Mistake(
+        raise Pending(
             "not-available",
             f"`{BRANCH}` is {branch['Status']}.",
             "It is available.",

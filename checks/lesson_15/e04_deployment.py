@@ -1,4 +1,4 @@
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
 from ..looks import cluster_of
@@ -94,7 +94,7 @@ def check_deployment(region: RegionView, _evidence: Evidence) -> Passed:
             f"It can't be repaired. {deployment.get('StatusDetails', '')}",
         )
     if status in ("PROVISIONING", "DELETING", "SWITCHOVER_IN_PROGRESS"):
-        raise Mistake(
+        raise Pending(
             "not-ready", seen, expected, 'Wait for it: `depot.deployment("AVAILABLE")`. Then check again.'
         )
     copy = cluster_of(region, green)

@@ -1,4 +1,4 @@
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
 from ..looks import cluster_of, names
@@ -78,7 +78,7 @@ def check_switchover(region: RegionView, _evidence: Evidence) -> Passed:
             f'until you run `analyze` there, in both databases. The host is `{CLUSTER}.about()["Endpoint"]`.',
         )
     if not switched:
-        raise Mistake(
+        raise (Pending if deployment["Status"] == "SWITCHOVER_IN_PROGRESS" else Mistake)(
             "not-switched",
             f"`{CLUSTER}` still has version {cluster_of(region, CLUSTER)['EngineVersion']}. "
             f"{deployment.get('StatusDetails', '')}".strip(),

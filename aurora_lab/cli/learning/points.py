@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import tempfile
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -46,10 +46,21 @@ CHANGED = (
     "You've changed the lesson's cell that begins with `{}`. A grader runs it as it was, so put your changes "
     "into a cell of your own."
 )
+TRY_AGAIN = (
+    "That says nothing about your answer. Try again; if it fails again, show your teacher this message."
+)
 AFTER_A_MISTAKE = (
     "An exercise may have failed only because an earlier one did. A grader who has the solutions tries it again "
     "from the solved lesson, so you may get more."
 )
+
+
+class PartlyGradedError(Exception):
+    """The grader has failed on some exercises. The cards say on which, and what the others earn."""
+
+    def __init__(self, cards: list[Card]) -> None:
+        super().__init__()
+        self.cards = cards
 
 
 @click.command("points")
@@ -69,6 +80,13 @@ def points_command(*, notebook: str | None, html: bool, workspace: Path | None) 
         cards = cards_for(path, places, Progress(context.home()).done())
     except (NotebookError, SandboxError) as error:
         raise CommandError(str(error)) from error
+    except PartlyGradedError as error:
+        _print(error.cards, html=html)
+        raise CommandError(f"{path.name} was not graded: the grader has failed, not your answer.") from error
+    _print(cards, html=html)
+
+
+def _print(cards: Sequence[Card], *, html: bool) -> None:
     if html:  # a page is read from its top, so the sum comes first
         click.echo("\n".join(card.bundle()["text/html"] for card in (cards[-1], *cards[:-1])))
     else:
@@ -97,12 +115,14 @@ def _find(wanted: str | None, folder: Path, places: Places) -> Path:
 def cards_for(path: Path, places: Places, solved: Collection[str]) -> list[Card]:
     """A card for each exercise, and one for the sum. `solved` is the learner's own progress.
 
-    Raises CommandError, CourseError, NotebookError, SandboxError.
+    Raises CommandError, CourseError, NotebookError, PartlyGradedError, SandboxError.
     """
     notebook = _read(path)
     if night_of(notebook) is not None:
         results = _grade(path, notebook, "night.ipynb", OPTIONS)
-        return [*(_card(each, green=False, changed=()) for each in results), _sum(path, results)]
+        return _with_sum(
+            [_card(each, green=False, changed=()) for each in results], _sum(path, results), results
+        )
     if not (number := lesson_of(notebook, path.name)):
         raise CommandError(f"{path.name} is not the notebook of a lesson. Name one that is, or its number.")
     handed_out, copy = _handed_out(notebook, number, places)
@@ -116,12 +136,21 @@ def cards_for(path: Path, places: Places, solved: Collection[str]) -> list[Card]
     cards, above = [], []
     for name, exercise in exercises.items():
         above += [source for source, follows in changed.items() if follows == name]
-        if name in graded and (name in answered or graded[name].passed):
+        if name in graded and (name in answered or graded[name].passed or graded[name].error):
             cards.append(_card(graded[name], green=name in green, changed=above))
         else:
             cards.append(_unanswered(exercise, green=name in green, changed=above))
     of = sum(exercise.points for exercise in exercises.values())
-    return [*cards, _sum(path, list(graded.values()), of, answered)]
+    results = list(graded.values())
+    return _with_sum(cards, _sum(path, results, of, answered), results)
+
+
+def _with_sum(cards: list[Card], total: Card, results: Sequence[Result]) -> list[Card]:
+    """Raises PartlyGradedError if there is no sum."""
+    if failed := [each.exercise for each in results if each.error]:
+        title = f"Not graded: the grader has failed on {', '.join(failed)}."
+        raise PartlyGradedError([*cards, Card(Mood.NOTE, title, (("", TRY_AGAIN),))])
+    return [*cards, total]
 
 
 def _read(path: Path) -> Notebook:
@@ -150,8 +179,7 @@ def _answered(notebook: Notebook, handed_out: Notebook) -> list[str]:
     return [
         theirs.exercise
         for theirs, bare in zip(restore(notebook, handed_out), restore(handed_out, handed_out), strict=True)
-        if {"".join(cell.source.split()) for cell in (*theirs.own, *theirs.again)}
-        - {"".join(cell.source.split()) for cell in bare.answer}
+        if theirs.is_answered(bare.answer)
     ]
 
 
@@ -171,13 +199,17 @@ def _grade(path: Path, notebook: Notebook, name: str, options: Options) -> list[
         copy.write_text(notebooks.dumps(notebook), encoding="utf-8")
         late = "Something ran out of time. Trying again with more, as a grader would."
         (graded,) = grade_class([copy], options, 1, late=lambda _notebooks: click.echo(late, err=True))
-    if graded.trouble:
+    if graded.trouble and not graded.partial:
         raise CommandError(graded.trouble.replace(name, path.name))
-    return list(graded.results)
+    return list(graded.results or graded.partial)
 
 
 def _card(result: Result, *, green: bool, changed: Collection[str]) -> Card:
+    if result.error:
+        return Card(Mood.NOTE, f"{result.item}: not graded", (("Why", result.error),))
     title = f"{result.item}: {_points(result.points, result.of)}"
+    if not result.answered:
+        return Card(Mood.OPEN, title, (("", result.seen),))
     if result.passed:
         return Card(Mood.PASS, title, passed=True)
     rows = [("Seen", result.seen), ("Expected", result.expected), ("Why", result.explanation)]

@@ -66,7 +66,7 @@ class PointsHandler(APIHandler):
                 return {}
             with tempfile.TemporaryFile() as cards, tempfile.TemporaryFile() as said:
                 code = await self._run(notebook, cards, said)
-                if code == 0:
+                if code == 0 or (code == 1 and _text(cards)):  # the cards say what wasn't graded
                     return {"cards": _text(cards)}
                 return {"message": _text(said).rpartition("aurora-lab: ")[2]}
 

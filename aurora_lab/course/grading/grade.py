@@ -65,6 +65,10 @@ class Result:
     """What the answer printed and displayed, as text."""
     in_doubt: bool = False
     """Whether the machine, and not the learner, may be why it isn't solved."""
+    error: str = ""
+    """Why the grader could not judge the answer. If there is one, `points` is no grade."""
+    answered: bool = True
+    """False if the exercise is unsolved, and the learner has written nothing for it."""
 
 
 @dataclass(frozen=True, slots=True)

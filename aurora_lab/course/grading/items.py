@@ -19,6 +19,7 @@ from aurora_lab.course.grading.restore import Block, CodeCell
 CELL_FAILED, WRONG_PASSED, UNREADABLE = "cell-failed", "wrong-answer-passed", "not-a-notebook"
 UNTOUCHED = "untouched"
 BY_CHECKPOINT = "by-checkpoint"
+NO_ANSWER, NOT_ANSWERED = "no-answer", "Not answered."
 NO_ERROR = "Cells that run without an error."
 
 
@@ -39,6 +40,10 @@ class ExerciseFailedError(Exception):
         self.failures = failures
 
 
+class NotGradedError(Exception):
+    """The grader has failed, which says nothing about the answer."""
+
+
 def _stopped(exercise: Exercise, error: StoppedError) -> Verdict:
     """The verdict on an exercise whose cells had to be stopped."""
     return Verdict(exercise.id, False, error.name, str(error), "Cells that end by themselves.")
@@ -50,6 +55,7 @@ class Notebook(Protocol):
     trouble: str
     unsolved: str
     in_doubt: bool
+    given_failed: bool
 
     def start_solved(self, block: Block) -> bool:
         """Go on in a new region, in the state before this block of the solved lesson. Returns whether that worked."""
@@ -60,8 +66,11 @@ class Notebook(Protocol):
     def run_cells(self, cells: Iterable[CodeCell]) -> list[str]:
         """Run cells one after the other; returns a line for each that failed."""
 
-    def verdict(self, exercise: Exercise) -> Verdict:
-        """The check's current verdict."""
+    def verdict(self, exercise: Exercise, *, wait: bool = False) -> Verdict:
+        """The check's current verdict; with `wait`, after the operations in progress have ended."""
+
+    def grader_error(self) -> str:
+        """What has gone wrong in this region through no fault of the learner's; empty if nothing has."""
 
     def keep(self, line: dict[str, Any]) -> None:
         """Keep a result for the report."""
@@ -83,10 +92,12 @@ class _Item(pytest.Item):
         of: int,
         failures: list[str],
         in_doubt: bool = False,
+        error: str = "",
+        answered: bool = True,
     ) -> None:
         told = {name: one_line(text) for name, text in verdict.as_dict().items() if isinstance(text, str)}
         line = {**verdict.as_dict(), **told, "kind": kind, "points": points, "of": of, "cells": failures}
-        line["in_doubt"] = in_doubt
+        line |= {"in_doubt": in_doubt, "error": one_line(error), "answered": answered}
         self.notebook.keep({"item": self.name, **line})
         path = self.config.option.grade_report
         if path is not None:
@@ -98,6 +109,8 @@ class _Item(pytest.Item):
     def repr_failure(self, excinfo: pytest.ExceptionInfo[BaseException], style: Any = None) -> str:
         """What was seen and expected, without a traceback."""
         error = excinfo.value
+        if isinstance(error, NotGradedError):
+            return f"{self.name}: not graded. {one_line(str(error))}"
         if not isinstance(error, ExerciseFailedError):
             return str(super().repr_failure(excinfo, style))
         verdict = error.verdict
@@ -159,14 +172,18 @@ class ExerciseItem(_Item):
         notebook, exercise = self.notebook, self.exercise
         verdict, failures = self._try()
         may_earn = self.answered and not self.filled_in
-        if notebook.unsolved and self.follows and may_earn and not verdict.passed:
+        if (notebook.unsolved or notebook.given_failed) and self.follows and may_earn and not verdict.passed:
             if notebook.start_solved(self.block):
                 verdict, failures = self._try()
-            else:
+            elif notebook.unsolved:
                 verdict = _following(verdict, notebook.unsolved)
+        error = "" if verdict.passed else self._grader_error(verdict, may_earn=may_earn)
+        untouched = not (verdict.passed or self.answered or error)
         if not verdict.passed:
             notebook.unsolved = notebook.unsolved or exercise.id
-        elif self.filled_in:
+        if untouched:
+            verdict, failures = Verdict(exercise.id, False, NO_ANSWER, NOT_ANSWERED), []
+        elif verdict.passed and self.filled_in:
             seen, expected = "A checkpoint filled in this answer.", "An answer of your own."
             verdict = Verdict(exercise.id, False, BY_CHECKPOINT, seen, expected)
         of = exercise.points
@@ -177,9 +194,20 @@ class ExerciseItem(_Item):
             of=of,
             failures=failures,
             in_doubt=notebook.in_doubt and may_earn and not verdict.passed,
+            error=error,
+            answered=not untouched,
         )
+        if error:
+            raise NotGradedError(error)
         if not verdict.passed:
             raise ExerciseFailedError(verdict, failures)
+
+    def _grader_error(self, verdict: Verdict, *, may_earn: bool) -> str:
+        """Why a failed verdict is no grade; empty if it is one."""
+        if not may_earn:
+            # After an unsolved exercise, a check may miss what it takes for granted. Nothing could be earned anyway.
+            return verdict.seen if verdict.name == CHECK_BROKE and not self.notebook.unsolved else ""
+        return verdict.seen if verdict.name in (CHECK_BROKE, REGION_GONE) else self.notebook.grader_error()
 
     def _try(self) -> tuple[Verdict, list[str]]:
         """The verdict on the answer in the region as it is, and what went wrong in its cells."""
@@ -189,12 +217,12 @@ class ExerciseItem(_Item):
         try:
             failures += notebook.begin(block)
             failures += notebook.run_cells([*block.answer, *block.after])
-            verdict = notebook.verdict(self.exercise)
+            verdict = notebook.verdict(self.exercise, wait=self.answered)
             if verdict.passed:
                 failures += self._go_on()
             elif block.again:
                 failures += notebook.run_cells([*block.again, *block.after])
-                verdict = notebook.verdict(self.exercise)
+                verdict = notebook.verdict(self.exercise, wait=True)
         except StoppedError as error:
             verdict = _stopped(self.exercise, error)
         if verdict.passed and failures and not self.answered:

@@ -68,6 +68,7 @@ def grade_class(
 
         def graded(batch: Sequence[Path]) -> list[Submission]:
             found = _batch(batch, together, interrupted)
+            found = [item if _ran_out(item) else _without_doubts(item) for item in found]
             for item in found:
                 if not _ran_out(item):
                     done(item)
@@ -133,6 +134,8 @@ def _ran_out(item: Submission) -> bool:
 
 def _without_doubts(item: Submission) -> Submission:
     """The submission if its grades are the learner's own doing; else one that is not graded."""
+    if any(result.error for result in item.results):
+        return item.not_graded()
     doubts = [f"{result.exercise}: {result.seen}" for result in item.results if result.in_doubt]
     return replace(item, results=(), trouble=" ".join([*doubts, RUN_AGAIN])) if doubts else item
 

@@ -23,7 +23,7 @@ import pytest
 from aurora_lab.course import notebooks
 from aurora_lab.course.checker import Verdict
 from aurora_lab.course.exercises import Evidence, Exercise, Lesson, Passed
-from aurora_lab.course.grading.items import ExerciseItem
+from aurora_lab.course.grading.items import NO_ANSWER, NOT_ANSWERED, ExerciseItem
 from aurora_lab.course.grading.restore import Block, CodeCell, night_of, restore
 from aurora_lab.course.night import duty
 from aurora_lab.course.night.duty import Planned, plan
@@ -134,13 +134,11 @@ class GradedNight(GradedNotebook):
         if not self._wait(sells=True, seconds=MEND_SECONDS):
             raise TimeoutError("not everybody sells")
 
-    def verdict(self, exercise: Exercise) -> Verdict:
-        """Whether everybody sells again, nobody was harmed, and the cause was named."""
+    def verdict(self, exercise: Exercise, *, wait: bool = False) -> Verdict:  # noqa: ARG002
+        """Whether everybody sells again, nobody was harmed, and the cause was named. It always waits."""
         call = self._call
         if call is None:
-            return Verdict(
-                exercise.id, False, "no-answer", "The cell is empty.", "What you did when the phone rang."
-            )
+            return Verdict(exercise.id, False, NO_ANSWER, NOT_ANSWERED)
         if closed := self.shop.closed():
             return Verdict(
                 exercise.id, False, "closed", f"Nobody can sell: {closed}.", "Everybody sells again."

@@ -35,7 +35,9 @@ from aurora_lab.course.grading.items import (
 )
 from aurora_lab.course.grading.kernel import GradingKernel, KernelDiedError, TooLoudError, one_line
 from aurora_lab.course.grading.keys import HAS_RESULT, ITEM_PLACES, REPORT
+from aurora_lab.course.grading.pending import Waiter
 from aurora_lab.course.grading.restore import (
+    SOLVED,
     Block,
     CodeCell,
     Told,
@@ -49,7 +51,7 @@ from aurora_lab.course.grading.sandbox import choose
 from aurora_lab.course.notebooks import NotebookError
 from aurora_lab.course.own_words import key_in, own_words, write_own
 from aurora_lab.course.places import CourseError, Places, find_places
-from aurora_lab.course.region_view import RegionView
+from aurora_lab.course.region_view import RegionGoneError, RegionView, SqlError
 from aurora_lab.course.source import LEARNERS
 from aurora_lab.runtime.environment import isolated
 from aurora_lab.runtime.patience import Patience
@@ -62,6 +64,8 @@ SOLVED_CELL_SECONDS = 120.0
 """The limit for a cell of the solution. It's long, so that a slow machine costs the learner nothing."""
 TIMEOUT = re.compile(r"time(d |-)?out|max attempts exceeded", re.IGNORECASE)
 """What errors say that a slow machine may cause: of Python, boto3's waiters and PostgreSQL's clients."""
+PREDICTION = re.compile(r"(?:\s*+(?:#.*+|lab\.predict\([^()]*+\)))*+\s*+")
+"""A prediction cell with no other code in it."""
 KERNEL_DIED, TOO_LOUD, NOT_BEGUN = "kernel-died", "too-loud", "not-begun"
 
 
@@ -91,6 +95,8 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
     """The first exercise that failed since the region was as the solved lesson leaves it."""
     in_doubt = False
     """Whether the machine, and not the learner, may be why an exercise isn't solved."""
+    given_failed = False
+    """Whether one of the lesson's own cells has failed before the current answer."""
 
     def collect(self) -> Iterable[pytest.Item]:
         """The exercises in the lesson's order; with `--prove`, before each its wrong answers."""
@@ -167,7 +173,7 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
                 block=block,
                 exercise=exercise,
                 filled_in=exercise.id in filled_in,
-                answered=_words([*block.answer, *block.below]) != _words(self.bare[exercise.id]),
+                answered=block.is_answered(self.bare[exercise.id]),
             )
             if exercise.id == last:
                 return
@@ -216,6 +222,11 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
         self.begun: set[str] = set()
         self._copied = CopiedValues()
         self._given: list[CodeCell] = []
+        self._waiter = Waiter(self.view, options.grade_patience)
+        self._pristine = True
+        """No code of the learner's has run in this region, so no failure can be theirs."""
+        self._setup_error = ""
+        self._follows_answer = False
 
     def teardown(self) -> None:
         self._place.close()
@@ -223,6 +234,7 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
 
     def begin(self, block: Block) -> list[str]:
         """Start a kernel if there is none, and run the cells before a block's answer, once. Raises StoppedError."""
+        self.given_failed = False
         if self.kernel is None or not self.kernel.is_alive():
             self._take_over()
         options = self.config.option
@@ -234,6 +246,7 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
         self.begun.add(block.exercise)
         failures = self.run_cells(block.before)
         self._given += _given(block)
+        self.given_failed = any(failure.startswith("the given cell") for failure in failures)
         return failures
 
     def start_solved(self, block: Block) -> bool:
@@ -245,6 +258,8 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
         except CourseError:  # an installed course has no solutions
             return False
         count = [each.exercise for each in solved].index(block.exercise)
+        if not count:
+            return False
         self._place.close()
         self._enter()
         options = self.config.option
@@ -254,8 +269,14 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
             self._take_over()
             for each in solved[:count]:
                 self.run_cells([*each.before, *each.answer, *each.after])
-            good = self.verdict(self.lesson[solved[count - 1].exercise]).passed
+            last = self.verdict(self.lesson[solved[count - 1].exercise], wait=True)
+            if not (good := last.passed):
+                self.in_doubt |= self._is_first_try
+                self._setup_failed(f"The course's own solution of {last.exercise} has failed: {last.seen}")
+            # The learner's definitions may hang, but they replace no name that a given cell needs.
+            self._pristine = False
             self.run_cells([handing_over(self.lesson, solved, count, self.blocks)])
+            self._pristine = True
         except StoppedError:
             good = False
         finally:
@@ -274,7 +295,9 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
             self.kernel = self.guest.kernel()
         except KernelDiedError as error:
             self.in_doubt = True
-            raise StoppedError(KERNEL_DIED, f"No kernel could be started. {error}") from error
+            sentence = f"No kernel could be started. {error}"
+            self._setup_failed(sentence)
+            raise StoppedError(KERNEL_DIED, sentence) from error
         if self.lesson.begin and not self.begun:
             failures = self.run_cells([CodeCell(self.lesson.begin, "given", "")])
             if failures:
@@ -295,24 +318,57 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
         """
         failures = []
         for cell in cells:
+            if self._follows_answer and cell.role != "check":
+                self._waiter.wait_until_idle()
+                self._follows_answer = False
+            self._follows_answer |= cell.role == "answer"
+            is_choice = cell.role == "prediction" and bool(PREDICTION.fullmatch(cell.source))
+            self._pristine &= is_choice or cell.role in ("given", "check", "real-aws", SOLVED)
             try:
-                failure = self._run(cell)
-            except KernelDiedError as error:
-                self._end_kernel()
-                sentence = f"The kernel died in the {cell.role} cell. {error}".strip()
-                raise StoppedError(KERNEL_DIED, sentence) from error
-            except TooLoudError as error:
-                self._end_kernel()
-                raise StoppedError(TOO_LOUD, f"The {cell.role} cell was too loud. {error}") from error
-            if self.timed_out:
-                self.in_doubt |= self._is_in_doubt()
-                seconds = self.config.option.nbval_cell_timeout
-                sentence = f"The {cell.role} cell was not done after {seconds:g} seconds and was stopped."
-                raise StoppedError(TOO_SLOW, sentence)
+                failure = self._run_to_end(cell)
+            except StoppedError as error:
+                self._setup_failed(str(error))
+                raise
             if failure:
                 failures.append(f"the {cell.role} cell: {failure}")
                 self.in_doubt |= self._is_first_try and bool(TIMEOUT.search(failure))
+                if cell.role == "given":
+                    self._setup_failed(f"A cell of the lesson itself has failed: {failure}")
         return failures
+
+    def _run_to_end(self, cell: CodeCell) -> str:
+        """A cell's error, or an empty string. Raises StoppedError."""
+        try:
+            failure = self._run(cell)
+        except KernelDiedError as error:
+            self._end_kernel()
+            sentence = f"The kernel died in the {cell.role} cell. {error}".strip()
+            raise StoppedError(KERNEL_DIED, sentence) from error
+        except TooLoudError as error:
+            self._end_kernel()
+            raise StoppedError(TOO_LOUD, f"The {cell.role} cell was too loud. {error}") from error
+        if self.timed_out:
+            self.in_doubt |= self._is_in_doubt()
+            seconds = self.config.option.nbval_cell_timeout
+            sentence = f"The {cell.role} cell was not done after {seconds:g} seconds and was stopped."
+            raise StoppedError(TOO_SLOW, sentence)
+        return failure
+
+    def _setup_failed(self, sentence: str) -> None:
+        if self._pristine:
+            self._setup_error = self._setup_error or sentence
+
+    def grader_error(self) -> str:
+        """What has gone wrong in this region through no fault of the learner's; empty if nothing has."""
+        if self._setup_error:
+            return self._setup_error
+        try:
+            problems = self.view.problems()
+        except (RegionGoneError, SqlError):
+            self.in_doubt |= self._is_first_try
+            return "The grader's region has stopped answering."
+        # Learners destroy storage nodes on purpose. Otherwise, a server that doesn't start is this machine's problem.
+        return next((each for each in problems if "quorum" not in each), "")
 
     @property
     def _is_first_try(self) -> bool:
@@ -353,22 +409,24 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
             else:
                 self._copied.add(cell.printed, text(runner.test_outputs or ()))
 
-    def verdict(self, exercise: Exercise) -> Verdict:
-        """What the check says of the region as it is now, and of the evidence that the notebook left."""
-        found = judge(exercise, self.view, self.guest.evidence(exercise.id))
-        self.in_doubt |= found.name == REGION_GONE or (self._is_first_try and found.name == NOT_AVAILABLE)
+    def verdict(self, exercise: Exercise, *, wait: bool = False) -> Verdict:
+        """What the check says of the region, and of the evidence that the notebook left.
+
+        With `wait`, it may pass until the operations in progress have ended.
+        """
+        evidence = self.guest.evidence(exercise.id)
+        found = self._waiter.judge(exercise, evidence) if wait else judge(exercise, self.view, evidence)
+        unfinished = found.name == NOT_AVAILABLE or (wait and self._waiter.timed_out)
+        self.in_doubt |= found.name == REGION_GONE or (self._is_first_try and unfinished)
         return found
 
     def keep(self, line: dict[str, Any]) -> None:
         report = self.config.stash[REPORT]
-        told = self.told[line["exercise"]].as_dict() if line["kind"] == "exercise" else {}
+        told = (
+            self.told[line["exercise"]].as_dict() if line["kind"] == "exercise" and line["answered"] else {}
+        )
         report["results"].append({"notebook": str(self.path), "lesson": self._number(), **line, **told})
 
 
 def _given(block: Block) -> list[CodeCell]:
     return [cell for cell in (*block.before, *block.after) if cell.role == "given"]
-
-
-def _words(cells: Iterable[CodeCell]) -> list[str]:
-    """The code of these cells, as words."""
-    return "".join(cell.source for cell in cells).split()

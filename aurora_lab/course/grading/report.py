@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import json
 from collections.abc import Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any
 from xml.etree import ElementTree
 
-from aurora_lab.course.checker import TOO_SLOW
+from aurora_lab.course.checker import CHECK_BROKE, REGION_GONE, TOO_SLOW
 from aurora_lab.course.grading.grade import Result
 
 SINCE = ("content", "late", "graded", "place", "feedback", "newer")
 """Fields of a submission that reports of earlier releases lack."""
+ENVIRONMENT_DEPENDENT = (REGION_GONE, "database-refused")
+"""Verdicts that the teacher's own variables, such as PGOPTIONS, could cause in earlier releases."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,6 +70,8 @@ class Submission:
     """The platform's place for this learner's feedback page: `moodle/…`, a path in a zip."""
     newer: str = ""
     """Why a newer file at its place could not be graded, so that these grades are those of the file before."""
+    partial: Sequence[Result] = ()
+    """The results of a grading in which the grader itself failed. They are no grades, and aren't stored."""
 
     @property
     def points(self) -> int:
@@ -82,6 +86,20 @@ class Submission:
     def lesson(self) -> str:
         """The lesson's number; empty if it was not graded."""
         return self.results[0].lesson if self.results else ""
+
+    def not_graded(self) -> Submission:
+        """The same without grades, because some of its results have an `error`."""
+        by_error: dict[str, list[str]] = {}
+        for result in self.results:
+            if result.error:
+                by_error.setdefault(result.error, []).append(result.exercise)
+        sentences = [f"{', '.join(exercises)}: {error}" for error, exercises in by_error.items()]
+        if rest := sum(result.of for result in self.results if not result.error):
+            sentences.append(f"The other exercises would earn {self.points} of {rest}.")
+        sentences.append(
+            "The grader has failed, not the answer. Run the command again once the cause is fixed."
+        )
+        return replace(self, results=(), partial=self.results, trouble=" ".join(sentences))
 
     def attempt(self) -> Attempt:
         """The points alone."""
@@ -118,16 +136,10 @@ class Submission:
 def from_dict(kept: dict[str, Any]) -> Submission:
     """A submission from `as_dict`, also of an earlier release. Raises KeyError, TypeError, ValueError."""
     results = [
-        Result(
-            # Earlier releases gave up at a second, however busy the machine was.
-            **{"in_doubt": item["name"] == TOO_SLOW, **item, "cells": tuple(item["cells"])},
-            notebook=kept["notebook"],
-            lesson=kept["lesson"],
-            kind="exercise",
-        )
+        Result(**_upgraded(item), notebook=kept["notebook"], lesson=kept["lesson"], kind="exercise")
         for item in kept["exercises"]
     ]
-    return Submission(
+    found = Submission(
         kept["notebook"],
         kept["sandbox"],
         results,
@@ -139,6 +151,17 @@ def from_dict(kept: dict[str, Any]) -> Submission:
         earlier=[Attempt(**attempt) for attempt in kept.get("earlier", ())],
         **{name: kept[name] for name in SINCE if name in kept},
     )
+    return found.not_graded() if any(result.error for result in results) else found
+
+
+def _upgraded(stored: dict[str, Any]) -> dict[str, Any]:
+    """The fields of a stored result, with those that its release didn't have."""
+    # Earlier releases gave up at a second, however busy the machine was.
+    fields = {"in_doubt": stored["name"] == TOO_SLOW, **stored, "cells": tuple(stored["cells"])}
+    if "error" not in stored:  # they also stored a crashed check as 0 points
+        fields["error"] = stored["seen"] if stored["name"] == CHECK_BROKE else ""
+        fields["in_doubt"] |= stored["name"] in ENVIRONMENT_DEPENDENT
+    return fields
 
 
 def write_reports(folder: Path, submissions: Sequence[Submission]) -> list[Path]:

@@ -64,6 +64,11 @@ class Block:
         """All that the learner has written here, but for the prediction."""
         return [cell for cell in (*self.before, *self.answer, *self.below) if cell.role == "answer"]
 
+    def is_answered(self, handed_out: Iterable[CodeCell]) -> bool:
+        """Whether the learner has written anything here other than the answer cell as it was handed out."""
+        written = {tuple(cell.source.split()) for cell in (*self.own, *self.again)}
+        return bool(written - {tuple(cell.source.split()) for cell in handed_out})
+
 
 HEADING = "heading"
 """The role of prose that begins a part of a lesson."""

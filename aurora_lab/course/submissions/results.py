@@ -237,6 +237,8 @@ def _exercise(result: Result) -> str:
 
 def _card(result: Result) -> Card:
     title = f"{result.item}: {result.points} of {result.of}"
+    if not result.answered:
+        return Card(Mood.OPEN, title, (("", result.seen),))
     if result.passed:
         remarks = [("Remark", f"An error that cost nothing, in {cell}") for cell in result.cells]
         return Card(Mood.PASS, title, (("Seen", result.seen), *remarks))
