@@ -7,14 +7,18 @@
 # that a submission cannot change its own checks. Without either, this repository's default branch is taken, but neither
 # a fork's, nor for a pull request from a fork: GitHub passes no variables to those, so write the name into this file.
 # Points that count are those of a repository that the learner cannot write to.
+#
+# The job fails if a notebook is below the pass mark: half of its lesson's core points, unless you set PASS_MARK below or
+# as a repository variable. It takes a share (80%), points (5), or 0 for no pass mark.
+#
 # The runner has Docker: each submission runs in a container of its own, without a network other than its region.
 name: grade
 
 on:
   push:
-    paths: ["submissions/**.ipynb"]
+    paths: ["submissions/**"]
   pull_request:
-    paths: ["submissions/**.ipynb"]
+    paths: ["submissions/**"]
   workflow_dispatch:
 
 permissions:
@@ -27,6 +31,7 @@ jobs:
     env:
       COURSE_REPOSITORY: ${{ vars.COURSE_REPOSITORY }} # or OWNER/NAME
       COURSE_REF: ${{ vars.COURSE_REF }} # or a branch, tag or commit
+      PASS_MARK: ${{ vars.PASS_MARK }} # or a share of the core points, as 80%
     steps:
       - name: Refuse a learner's own checks
         if: github.event.repository.fork && env.COURSE_REPOSITORY == ''
@@ -58,7 +63,7 @@ jobs:
         run: uv sync --no-dev --compile-bytecode
       - name: Grade
         working-directory: course
-        run: uv run --no-sync aurora-lab grade --report ../grades ../handed-in/submissions
+        run: uv run --no-sync aurora-lab grade --need "${PASS_MARK:-50%}" --report ../grades ../handed-in/submissions
       - name: Show the grades
         if: always()
         run: cat grades/grades.md >> "$GITHUB_STEP_SUMMARY"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import tempfile
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -21,7 +21,9 @@ from aurora_lab.course.exercises import Exercise, load_lesson
 from aurora_lab.course.grading.confinement import SandboxError
 from aurora_lab.course.grading.grade import Options, Result
 from aurora_lab.course.grading.items import BY_CHECKPOINT
+from aurora_lab.course.grading.lessons import breakdown, extras_of, name_mismatch
 from aurora_lab.course.grading.many import grade_class
+from aurora_lab.course.grading.report import title_of
 from aurora_lab.course.grading.restore import changed_cells, lesson_of, night_of, restore, stored_output
 from aurora_lab.course.notebooks import Notebook, NotebookError
 from aurora_lab.course.own_words import MARK, file_name, key_in, own_words
@@ -140,9 +142,9 @@ def cards_for(path: Path, places: Places, solved: Collection[str]) -> list[Card]
             cards.append(_card(graded[name], green=name in green, changed=above))
         else:
             cards.append(_unanswered(exercise, green=name in green, changed=above))
-    of = sum(exercise.points for exercise in exercises.values())
+    worth = {name: exercise.points for name, exercise in exercises.items()}
     results = list(graded.values())
-    return _with_sum(cards, _sum(path, results, of, answered), results)
+    return _with_sum(cards, _sum(path, results, number, worth, answered), results)
 
 
 def _with_sum(cards: list[Card], total: Card, results: Sequence[Result]) -> list[Card]:
@@ -206,8 +208,8 @@ def _grade(path: Path, notebook: Notebook, name: str, options: Options) -> list[
 
 def _card(result: Result, *, green: bool, changed: Collection[str]) -> Card:
     if result.error:
-        return Card(Mood.NOTE, f"{result.item}: not graded", (("Why", result.error),))
-    title = f"{result.item}: {_points(result.points, result.of)}"
+        return Card(Mood.NOTE, f"{title_of(result)}: not graded", (("Why", result.error),))
+    title = f"{title_of(result)}: {_points(result.points, result.of)}"
     if not result.answered:
         return Card(Mood.OPEN, title, (("", result.seen),))
     if result.passed:
@@ -223,7 +225,8 @@ def _card(result: Result, *, green: bool, changed: Collection[str]) -> Card:
 
 
 def _unanswered(exercise: Exercise, *, green: bool, changed: Collection[str]) -> Card:
-    title = f"{exercise.id} {exercise.title}: no answer in the notebook"
+    extra = " (extra)" if exercise.id in extras_of(exercise.lesson) else ""
+    title = f"{exercise.id} {exercise.title}{extra}: no answer in the notebook"
     if not green:
         return Card(Mood.OPEN, title)
     return Card(Mood.FAIL, title, (("But", NOT_IN_THE_NOTEBOOK), *_changes(changed)))
@@ -236,13 +239,23 @@ def _changes(changed: Collection[str]) -> list[tuple[str, str]]:
     return [("Changed", CHANGED.format(line)) for line in firsts]
 
 
-def _sum(path: Path, results: list[Result], of: int | None = None, answered: Collection[str] = ()) -> Card:
-    earned = sum(each.points for each in results)
-    of = sum(each.of for each in results) if of is None else of
+def _sum(
+    path: Path,
+    results: list[Result],
+    lesson: str = "",
+    worth: Mapping[str, int] | None = None,
+    answered: Collection[str] = (),
+) -> Card:
+    earned = {each.exercise: each.points for each in results}
+    worth = worth or {each.exercise: each.of for each in results}
     failed = [each.exercise for each in results if not each.passed]
-    rows = (("", AFTER_A_MISTAKE),) if any(name in answered for name in failed[1:]) else ()
-    title = f"{harmless(path.name)} would get {_points(earned, of)}."
-    return Card(Mood.PASS if earned == of else Mood.NOTE, title, rows)
+    rows = [("", AFTER_A_MISTAKE)] if any(name in answered for name in failed[1:]) else []
+    if mismatch := name_mismatch(path.name, lesson):
+        rows.append(("", f"Is this the right file? {mismatch}"))
+    total = _points(sum(earned.values()), sum(worth.values()))
+    title = f"{harmless(path.name)} would get {total}{breakdown(lesson, earned, worth)}."
+    is_done = all(earned.get(name, 0) == worth[name] for name in worth.keys() - extras_of(lesson))
+    return Card(Mood.PASS if is_done and not mismatch else Mood.NOTE, title, tuple(rows))
 
 
 def _points(earned: int, of: int) -> str:

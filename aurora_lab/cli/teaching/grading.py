@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import re
 import sys
+from dataclasses import dataclass
 from pathlib import Path
 
 import click
@@ -13,7 +15,7 @@ from aurora_lab.course.grading.confinement import SandboxError
 from aurora_lab.course.grading.far import ElsewhereError
 from aurora_lab.course.grading.grade import Options
 from aurora_lab.course.grading.many import at_a_time
-from aurora_lab.course.grading.report import Submission
+from aurora_lab.course.grading.report import Submission, title_of
 from aurora_lab.course.grading.sandbox import LEVELS
 from aurora_lab.course.own_words import lessons_with
 from aurora_lab.course.places import find_places
@@ -22,6 +24,7 @@ from aurora_lab.course.submissions.counting import BEST, LAST
 from aurora_lab.course.submissions.files import TooManyFilesError
 from aurora_lab.course.submissions.gradebook import Wishes, columns_for
 from aurora_lab.course.submissions.kept import Grades, GradesError
+from aurora_lab.course.submissions.mismatches import merged_files, wrong_lessons
 from aurora_lab.course.submissions.odd_ones import OddOne, odd_ones
 from aurora_lab.course.submissions.people import Learners, Roster, RosterError, read_roster
 from aurora_lab.course.submissions.platforms import PLATFORMS, platforms_file, write_platforms_file
@@ -32,6 +35,32 @@ from aurora_lab.course.submissions.teams import Teams, read_teams
 
 INTERRUPTED = 130
 """The exit code after Ctrl-C, as shells have it."""
+
+
+@dataclass(frozen=True, slots=True)
+class PassMark:
+    """A number of points, or a percentage of a lesson's core points."""
+
+    value: float
+    is_percentage: bool
+
+    def shortfall(self, item: Submission) -> str:
+        """A sentence if a graded notebook is below the mark."""
+        if self.is_percentage:
+            core = item.core
+            is_below = 100 * core.points < self.value * core.of
+            has = f"{core.points} of {core.of} core points, and needs {self.value:g}%"
+        else:
+            is_below = item.points < self.value
+            has = f"{item.points} of {item.of} points, and needs {self.value:g}"
+        return f"Below the pass mark: {item.name} has {has}." if is_below else ""
+
+
+def _pass_mark(_context: click.Context, _parameter: click.Parameter, text: str) -> PassMark:
+    found = re.fullmatch(r"(\d+(?:\.\d+)?) ?(%?)", text.strip())
+    if found is None or (float(found[1]) > 100 if found[2] else "." in found[1]):
+        raise click.BadParameter(f"{text!r} is neither a whole number of points, as 5, nor a share, as 80%.")
+    return PassMark(float(found[1]), bool(found[2]))
 
 
 @click.command("grade")
@@ -68,7 +97,13 @@ INTERRUPTED = 130
     metavar="ADDRESS",
     help="Grade on the workers of a Dask scheduler, as tcp://HOST:8786.",
 )
-@click.option("--need", type=click.IntRange(0), default=0, help="Exit code 1 where one has fewer points.")
+@click.option(
+    "--need",
+    default="0",
+    callback=_pass_mark,
+    metavar="POINTS|PERCENT%",
+    help="The pass mark: exit code 1 if a notebook has fewer points, or a smaller share of the core points.",
+)
 @click.option(
     "--roster",
     type=click.Path(path_type=Path),
@@ -120,7 +155,7 @@ def grade_command(
     memory: int,
     jobs: int | None,
     machines: str,
-    need: int,
+    need: PassMark,
     roster: Path | None,
     columns: tuple[str, ...],
     overwrite: bool,
@@ -179,11 +214,14 @@ def grade_command(
         raise CommandError(f"In {notebooks[0]} there is no notebook of a lesson, as 05_hands_on_psql.ipynb.")
     _note(*(f"Left out: {name}: {why}." for name, why in graded.left_out.items()))
     is_whole = not graded.left_out and not any(item.trouble for item in graded.submissions)
-    newest, odd = odd_ones(Learners(graded.submissions, people))
+    handed_in, everybody = Learners(graded.submissions, people), Learners(grades.all(), people)
+    newest, odd = odd_ones(handed_in)
+    current = {kept.name for item in graded.submissions if (kept := grades.before(item.name))}
+    _note(*wrong_lessons(handed_in), *merged_files(everybody, current), *_still_not_graded(grades, current))
     if members is not None:
         teams.choose(newest, members)
     _note(*dict.fromkeys(each.for_teacher() for each in odd), *teams.notes(newest))
-    _compare(newest, Learners(grades.all(), people), teams, graded, report, has_seed=bool(seed))
+    _compare(newest, everybody, teams, graded, report, has_seed=bool(seed))
     if report is not None:
         is_whole &= _report(
             report,
@@ -198,8 +236,19 @@ def grade_command(
     if platform:
         _tell_platform(platform, graded)
         is_whole = True  # the file says what is missing, and is read only after exit code 0
-    if not is_whole or any(item.points < need for item in graded.submissions):
+    below = [sentence for item in graded.submissions if (sentence := need.shortfall(item))]
+    _note(*(sentence for item in graded.submissions if item.results and (sentence := need.shortfall(item))))
+    if below or not is_whole:
         sys.exit(1)
+
+
+def _still_not_graded(grades: Grades, current: set[str]) -> list[str]:
+    """Names the files of earlier runs whose points were withdrawn just now, because a check had crashed on them."""
+    return [
+        f"{item.name} has no grade any more: an earlier release counted a crashed check as 0 points. Grade it again."
+        for item in grades.all()
+        if item.partial and item.name not in current
+    ]
 
 
 def _refuse_what_lacks_its_other_half(
@@ -300,9 +349,11 @@ def _show(item: Submission, before: bool) -> None:
     if item.trouble:
         click.echo(f"{item.name}: not graded. {item.trouble}")
         return
-    lines = [f"{item.name}: {item.points} of {item.of} points{', as before' if before else ''}"]
+    lines = [
+        f"{item.name}: {item.points} of {item.of} points{item.breakdown}{', as before' if before else ''}"
+    ]
     lines += [
-        f"  {result.item}: {result.seen} [{result.name}]"
+        f"  {title_of(result)}: {result.seen} [{result.name}]"
         for result in item.results
         if not (result.passed or before)
     ]

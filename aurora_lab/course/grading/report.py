@@ -11,8 +11,9 @@ from xml.etree import ElementTree
 
 from aurora_lab.course.checker import CHECK_BROKE, REGION_GONE, TOO_SLOW
 from aurora_lab.course.grading.grade import Result
+from aurora_lab.course.grading.lessons import breakdown, extras_of, name_mismatch
 
-SINCE = ("content", "late", "graded", "place", "feedback", "newer")
+SINCE = ("content", "late", "graded", "place", "feedback", "newer", "contains")
 """Fields of a submission that reports of earlier releases lack."""
 ENVIRONMENT_DEPENDENT = (REGION_GONE, "database-refused")
 """Verdicts that the teacher's own variables, such as PGOPTIONS, could cause in earlier releases."""
@@ -70,6 +71,8 @@ class Submission:
     """The platform's place for this learner's feedback page: `moodle/…`, a path in a zip."""
     newer: str = ""
     """Why a newer file at its place could not be graded, so that these grades are those of the file before."""
+    contains: str = ""
+    """The lesson that its cells are of, if `--lesson` named another one."""
     partial: Sequence[Result] = ()
     """The results of a grading in which the grader itself failed. They are no grades, and aren't stored."""
 
@@ -86,6 +89,25 @@ class Submission:
     def lesson(self) -> str:
         """The lesson's number; empty if it was not graded."""
         return self.results[0].lesson if self.results else ""
+
+    @property
+    def core(self) -> Submission:
+        """The same without the lesson's extras."""
+        extras = extras_of(self.lesson)
+        return replace(self, results=[result for result in self.results if result.exercise not in extras])
+
+    @property
+    def breakdown(self) -> str:
+        """Core and extras apart, to follow the total; empty if the lesson has no extras."""
+        worth = {result.exercise: result.of for result in self.results}
+        return breakdown(self.lesson, self.attempt().exercises, worth)
+
+    @property
+    def mismatch(self) -> str:
+        """Why this may be the wrong file; empty if nothing suggests that."""
+        if self.contains and self.lesson:
+            return f"It contains lesson {self.contains}, but was graded as lesson {self.lesson}."
+        return name_mismatch(self.name, self.lesson)
 
     def not_graded(self) -> Submission:
         """The same without grades, because some of its results have an `error`."""
@@ -109,12 +131,16 @@ class Submission:
         )
 
     def as_dict(self) -> dict[str, Any]:
+        core, extras = self.core, extras_of(self.lesson)
         return {
             "notebook": self.name,
             "lesson": self.lesson,
             "sandbox": self.sandbox,
             "points": self.points,
             "of": self.of,
+            "core": {"points": core.points, "of": core.of},
+            "extras": {"points": self.points - core.points, "of": self.of - core.of},
+            "mismatch": self.mismatch,
             "trouble": self.trouble,
             "student": self.student,
             "student_id": self.student_id,
@@ -128,9 +154,15 @@ class Submission:
                     for name, value in asdict(result).items()
                     if name not in ("notebook", "lesson", "kind")
                 }
+                | {"extra": result.exercise in extras}
                 for result in self.results
             ],
         }
+
+
+def title_of(result: Result) -> str:
+    """An exercise's id and title, and whether it's an extra."""
+    return f"{result.item} (extra)" if result.exercise in extras_of(result.lesson) else result.item
 
 
 def from_dict(kept: dict[str, Any]) -> Submission:
@@ -158,6 +190,7 @@ def _upgraded(stored: dict[str, Any]) -> dict[str, Any]:
     """The fields of a stored result, with those that its release didn't have."""
     # Earlier releases gave up at a second, however busy the machine was.
     fields = {"in_doubt": stored["name"] == TOO_SLOW, **stored, "cells": tuple(stored["cells"])}
+    fields.pop("extra", None)  # the lesson says that
     if "error" not in stored:  # they also stored a crashed check as 0 points
         fields["error"] = stored["seen"] if stored["name"] == CHECK_BROKE else ""
         fields["in_doubt"] |= stored["name"] in ENVIRONMENT_DEPENDENT
@@ -204,6 +237,9 @@ def junit(submissions: Sequence[Submission]) -> str:
             if not result.passed:
                 failure = ElementTree.SubElement(case, "failure", type=result.name, message=result.seen)
                 failure.text = "\n".join(filter(None, [result.expected, result.explanation, *result.cells]))
+            if result.exercise in extras_of(result.lesson):
+                properties = ElementTree.SubElement(case, "properties")
+                ElementTree.SubElement(properties, "property", name="extra", value="true")
     ElementTree.indent(top)
     return ElementTree.tostring(top, encoding="unicode", xml_declaration=True) + "\n"
 
@@ -215,9 +251,8 @@ def markdown(submissions: Sequence[Submission], changes: Sequence[Sequence[str]]
     """
     lines = ["# Grades", "", "| notebook | points |", "|---|---|"]
     for item in submissions:
-        lines.append(
-            f"| {_safe(item.name)} | {'not graded' if item.trouble else f'{item.points} of {item.of}'} |"
-        )
+        points = "not graded" if item.trouble else f"{item.points} of {item.of}{item.breakdown}"
+        lines.append(f"| {_safe(item.name)} | {points} |")
     if changes:
         lines += [
             "",
@@ -231,8 +266,11 @@ def markdown(submissions: Sequence[Submission], changes: Sequence[Sequence[str]]
         lines += ["", f"## {_safe(item.name)}", ""]
         lines += [_safe(item.trouble)] if item.trouble else []
         lines += [f"A newer file could not be graded: {_safe(item.newer)}"] if item.newer else []
+        lines += [f"Is this the right file? {item.mismatch}", ""] if item.mismatch else []
         for result in item.results:
-            lines.append(f"- [{'x' if result.passed else ' '}] {_safe(result.item)}: {_safe(result.seen)}")
+            lines.append(
+                f"- [{'x' if result.passed else ' '}] {_safe(title_of(result))}: {_safe(result.seen)}"
+            )
             if not result.passed and result.explanation:
                 lines.append(f"  {_safe(result.explanation)}")
         if item.sandbox:

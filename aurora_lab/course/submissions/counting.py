@@ -50,6 +50,15 @@ class Counted:
     def points(self) -> float:
         return round(self.attempt.points + sum(change.points for change in self.changes), 2)
 
+    @property
+    def exercises(self) -> dict[str, float]:
+        """The points of each exercise after the teacher's changes to it."""
+        earned = dict[str, float](self.attempt.exercises)
+        for change in self.changes:
+            if change.item != self.attempt.lesson:
+                earned[change.item] = earned.get(change.item, 0) + change.points
+        return earned
+
 
 def counted(
     learners: Learners,

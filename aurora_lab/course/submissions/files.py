@@ -2,24 +2,27 @@
 
     a file                                    is
     *.ipynb, also *.IPYNB and *.ipynb.txt     a notebook
-    *.json that holds a notebook              the same: some browsers call it that
+    any other that holds a notebook           the same: browsers and mail programs add or drop suffixes
     *.py with cells and checks                a lesson as text, as `aurora-lab watch --text` writes it
     *.zip                                     opened, and one inside it
     README.md, data.csv, a picture …          passed over: such things lie beside a notebook
 
-A link, or any other file, is left out and named with the reason.
+A lesson as text and a zip are also recognized without a suffix, or with .bin or .txt. A link, or any other file, is
+left out and named with the reason.
 """
 
 from __future__ import annotations
 
 import os
 import re
+import shutil
+import zlib
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime
-from functools import cache
+from functools import cache, partial
 from io import BytesIO
 from itertools import pairwise
 from pathlib import Path, PurePosixPath
@@ -28,6 +31,7 @@ from zipfile import BadZipFile, ZipFile, ZipInfo
 
 from aurora_lab.course.notebooks import LARGEST_BYTES
 from aurora_lab.course.places import find_places
+from aurora_lab.course.submissions.layout import owners
 from aurora_lab.course.submissions.people import Person, Roster
 
 MOST_FILES = 20_000
@@ -41,6 +45,10 @@ COMPANIONS = frozenset(
     }
 )
 """Suffixes of files that often lie beside a notebook."""
+UNTYPED = frozenset({"", "bin", "dat", "txt", "download"})
+"""Suffixes that say nothing about a file's contents."""
+HEAD_BYTES = 4096
+IPYNB, TEXT, ZIP = "ipynb", "py", "zip"
 JUNK = frozenset({"__macosx", "thumbs.db", "desktop.ini", "node_modules", "__pycache__"})
 WORKSPACE, REGION = "aurora-lab", "region"
 """In the home that a workshop's hub gives to a learner."""
@@ -92,11 +100,11 @@ class _Collector:
             if path.is_dir():
                 for file in self._walk(path):
                     self._take(str(file), file, str(file.relative_to(path)))
-            elif path.suffix.lower() == ".zip":
+            elif (kind := _kind_of_file(path)) == ZIP:
                 self._open(str(path), path, nested=False)
             else:
                 # Named by the grader: a submission, whatever it looks like.
-                self._found.files.append(File(str(path), path, path.name))
+                self._add(File(str(path), path, path.name), kind)
             given = path.absolute()
             self._found.files = files + [replace(file, given=given) for file in self._found.files]
         return self._found
@@ -133,12 +141,18 @@ class _Collector:
                 self._leave_out(name, "it is a link, which may lead anywhere")
         elif not path.is_file():
             self._leave_out(name, "it is no file")
-        elif suffix == "zip":
+        elif (kind := _kind_of_file(path)) == ZIP:
             self._open(name, path, nested=False, below=below)
-        elif NOTEBOOK.search(path.name) or (suffix in ("json", "py") and _is_lesson(path)):
-            self._found.files.append(File(name, path, below))
+        elif kind:
+            self._add(File(name, path, below), kind)
         elif suffix not in COMPANIONS:
             self._leave_out(name, _why(suffix))
+
+    def _add(self, file: File, kind: str) -> None:
+        if kind == TEXT and file.path.suffix.lower() != ".py":  # its reader goes by the suffix
+            self._count()
+            file = replace(file, path=Path(shutil.copy2(file.path, self._scratch / f"text-{self._seen}.py")))
+        self._found.files.append(file)
 
     def _open(self, name: str, source: Path | IO[bytes], *, nested: bool, below: str = "") -> None:
         """Collect the files in a zip."""
@@ -156,33 +170,32 @@ class _Collector:
 
     def _take_member(self, archive: ZipFile, member: ZipInfo, file: File, *, nested: bool) -> None:
         name, suffix = file.name, file.path.suffix.lower().removeprefix(".")
-        is_notebook = bool(NOTEBOOK.search(name))
-        if not is_notebook and suffix not in ("zip", "json", "py"):
+        if member.flag_bits & 1:
+            if NOTEBOOK.search(name) or suffix in ("json", "py") or suffix not in COMPANIONS:
+                self._leave_out(name, "it has a password")
+            return
+        if not (kind := _kind(file.path, partial(archive.open, member))):
             if suffix not in COMPANIONS:
                 self._leave_out(name, _why(suffix))
             return
-        if member.flag_bits & 1:
-            self._leave_out(name, "it has a password")
-            return
-        limit = LARGEST_BYTES if suffix != "zip" else MOST_ZIPPED_BYTES - self._bytes
+        limit = LARGEST_BYTES if kind != ZIP else MOST_ZIPPED_BYTES - self._bytes
         with archive.open(member) as opened:
             content = opened.read(min(limit, member.file_size) + 1)
         self._bytes += len(content)
         if len(content) > limit or self._bytes > MOST_ZIPPED_BYTES:
             self._leave_out(name, "it is too large")
-        elif suffix == "zip":
+        elif kind == ZIP:
             if nested:
                 self._leave_out(name, "it is a zip in a zip in a zip")
             else:
                 self._open(name, BytesIO(content), nested=True, below=file.below)
         else:
-            path = self._scratch / f"unpacked-{self._seen}.{suffix}"
+            path = self._scratch / f"unpacked-{self._seen}.{kind}"
             path.write_bytes(content)
             with suppress(ValueError, OverflowError):  # some zips have no time, or an impossible one
                 written = datetime(*member.date_time).timestamp()  # noqa: DTZ001 - a zip has local time
                 os.utime(path, (written, written))
-            if is_notebook or _is_lesson(path):
-                self._found.files.append(replace(file, path=path))
+            self._found.files.append(replace(file, path=path))
 
 
 def _is_junk(name: str) -> bool:
@@ -190,16 +203,32 @@ def _is_junk(name: str) -> bool:
     return name.startswith((".", "~$")) or name.lower() in JUNK
 
 
-def _is_lesson(path: Path) -> bool:
-    """Whether a .json is a notebook, and a .py a lesson as text."""
+def _kind_of_file(path: Path) -> str:
+    return _kind(path, lambda: path.open("rb"))
+
+
+def _kind(name: Path, open_it: Callable[[], IO[bytes]]) -> str:
+    """IPYNB, TEXT or ZIP, by a file's name or else its contents; empty if it's none of them."""
+    suffix = name.suffix.lower().removeprefix(".")
+    if suffix == ZIP or NOTEBOOK.search(name.name):
+        return ZIP if suffix == ZIP else IPYNB
     try:
-        with path.open("rb") as file:
-            content = file.read(LARGEST_BYTES).replace(b"\0", b"")  # it may be UTF-16
-    except OSError:
-        return False
-    if path.suffix.lower() == ".json":
-        return b'"nbformat"' in content and b'"cells"' in content
-    return b"# %%" in content and b"lab.check(" in content
+        with open_it() as file:
+            head = file.read(HEAD_BYTES)
+            if head.startswith(b"PK\x03\x04"):
+                return ZIP if suffix in UNTYPED else ""  # a .docx is one, too
+            is_json = head.lstrip(b"\xef\xbb\xbf\xff\xfe\0 \t\r\n").startswith(b"{")
+            if not is_json and suffix not in (TEXT, *UNTYPED):
+                return ""
+            content = (head + file.read(LARGEST_BYTES)).replace(b"\0", b"")  # it may be UTF-16
+    except (OSError, BadZipFile, EOFError, NotImplementedError, zlib.error):
+        return ""
+    if is_json:
+        # A notebook that was cut off lacks its last keys. Its learner is told so.
+        return (
+            IPYNB if b'"cells"' in content and (b'"nbformat"' in content or b'"cell_type"' in content) else ""
+        )
+    return TEXT if b"# %%" in content and b"lab.check(" in content else ""
 
 
 def _why(suffix: str) -> str:
@@ -226,6 +255,7 @@ def _name_of(member: ZipInfo) -> str:
 #     ILIAS         Abgaben/Smith_Ann_asmith_4711/05_hands_on_psql.ipynb
 #     Blackboard    Lesson 05_asmith_attempt_2026-12-01-18-00-00_05_hands_on_psql.ipynb
 #     Brightspace   4711-815 - Ann Smith - Dec 1, 2026 600 PM/05_hands_on_psql.ipynb
+#     Sakai         Smith, Ann(asmith)/Submission attachment(s)/05_hands_on_psql.ipynb
 #     a workshop    learners/ann/aurora-lab/05_hands_on_psql.ipynb
 #     others        ann/05_hands_on_psql.ipynb; Gradescope's export has submission_4711/…
 #
@@ -237,6 +267,7 @@ CANVAS = re.compile(r"(?P<name>[^_]+)(?P<late>_[^\W\d_a-z]+)?_(?P<id>\d+)_(?P<fi
 ILIAS = re.compile(r"(?P<last>.+)_(?P<first>[A-Z][^_]*)_(?P<id>[^_]+|[a-z].*)_(?P<number>\d+)")
 BLACKBOARD = re.compile(r".+?_(?P<id>.+)_attempt_\d{4}(?:-\d\d){5}(?:_.*|\..*)?")
 BRIGHTSPACE = re.compile(r"\d+-\d+ - (?P<name>.+?) - .+")
+SAKAI = re.compile(r"(?P<name>[^,()]+, [^()]+?) ?\((?P<id>[^()\s]{3,})\)")
 CONTAINER = re.compile(
     r"\d\d_[a-z_]+|(?:submissions?|hand(?:ed)?[ _-]?ins?|class|course|group|homeworks?|assignments?|exercises?|lessons?"
     r"|notebooks?|weeks?|day|sheet|abgaben?|einreichungen?|klasse|kurs|gruppe|hausaufgaben?|aufgaben?|übung(?:en)?"
@@ -295,12 +326,14 @@ def _by_platform(file: File, roster: Roster | None) -> Person | None:
     own_name = file.given.name if file.given.suffix.lower() == ".zip" else ""
     for part in (own_name, *_parts(file)):
         # Not folders, which may be called `course_12_2026_handed_in`: `_folders_of_people` compares them all.
-        if "." in part and (found := CANVAS.fullmatch(part)):
+        if ("." in part or part == _parts(file)[-1]) and (found := CANVAS.fullmatch(part)):
             return _of_canvas(found)
         if found := BLACKBOARD.fullmatch(part):
             return _of_blackboard(found["id"], roster)
         if found := BRIGHTSPACE.fullmatch(part):
             return Person(found["name"])
+        if found := SAKAI.fullmatch(part):
+            return Person(found["name"], found["id"])
     return _of_workshop(file)
 
 
@@ -321,11 +354,14 @@ def _by_roster(file: File, roster: Roster) -> Person | None:
 
 def _in_name(file: File) -> Iterator[str]:
     """What a file's name may have besides the lesson's: `05_hands_on_psql_ann_smith (1).ipynb`."""
-    stem = PurePosixPath(file.below).name.partition(".")[0]
-    for lesson in _lessons():
-        stem = stem.replace(lesson, "")
-    yield re.sub(r"[\W\d_]+", " ", stem).strip()
-    yield stem.strip(" _-")
+    name = re.sub(r"^copy of | - copy\b", "", PurePosixPath(file.below).name, flags=re.IGNORECASE)
+    # Dots may part a name, too: `ann.smith.ipynb`.
+    for whole in (re.split(r"(?i)\.(?:ipynb|py|json|txt|bin)\b", name)[0], name.partition(".")[0]):
+        stem = whole
+        for lesson in _lessons():
+            stem = stem.replace(lesson, "")
+        yield re.sub(r"[\W\d_]+", " ", stem).strip()
+        yield stem.strip(" _-")
 
 
 @cache
@@ -356,7 +392,9 @@ def _folders_of_people(files: Sequence[File]) -> list[str]:
             # A folder with several notebooks of a lesson is a class's.
             is_one |= _are_of_different_lessons([files[number] for number in names])
         if len(set(names.values())) > 1 or is_one:
-            for number, name in names.items():
+            below = {number: path[level:] for number, path in paths.items()}
+            own = owners(below, lambda numbers: _are_of_different_lessons([files[each] for each in numbers]))
+            for number, name in own.items():
                 found[number] = name
     return found
 

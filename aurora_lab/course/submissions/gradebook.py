@@ -7,16 +7,18 @@ somebody else has filled stays as it is.
 
 from __future__ import annotations
 
-import csv
 import json
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import compress
 from pathlib import Path
 
+from aurora_lab.course.grading.lessons import extras_of
 from aurora_lab.course.submissions.counting import Counted
 from aurora_lab.course.submissions.odd_ones import rare
 from aurora_lab.course.submissions.people import WORDS, Roster, RosterError, plain
+from aurora_lab.course.submissions.tables import STANDARD, Dialect
 
 POINTS_POSSIBLE = "points possible"
 """The first cell of the line in which Canvas has what each assignment is worth."""
@@ -41,20 +43,19 @@ class Wishes:
 
 def write_grades(path: Path, grades: Sequence[Counted]) -> None:
     """A line for each learner and exercise, with the reasons of what a teacher has changed. Raises OSError."""
-    lines = [["student", "lesson", "exercise", "points", "tries", "reason"]]
+    lines = [["student", "lesson", "exercise", "points", "tries", "reason", "extra"]]
     for item in grades:
-        lesson, earned = item.attempt.lesson, dict[str, float](item.attempt.exercises)
+        lesson, earned = item.attempt.lesson, item.exercises
         reasons = {change.item: change.reason for change in item.changes}
-        for change in item.changes:
-            if change.item != lesson:
-                earned[change.item] = earned.get(change.item, 0) + change.points
         found = [(exercise, points, reasons.get(exercise, "")) for exercise, points in earned.items()]
         found += [(lesson, change.points, change.reason) for change in item.changes if change.item == lesson]
         for what, points, reason in found:
             line = [item.student, lesson, what, as_points(points), str(item.tries), reason]
-            lines.append([as_text(cell) for cell in line])
+            lines.append([*map(as_text, line), "yes" if what in extras_of(lesson) else ""])
     is_changed = any(item.changes for item in grades)
-    write_table(path, lines if is_changed else [line[:-1] for line in lines])
+    has_extras = any(line[-1] for line in lines[1:])
+    wanted = [True] * 5 + [is_changed, has_extras]
+    write_table(path, [list(compress(line, wanted)) for line in lines])
 
 
 def write_gradebook(
@@ -90,12 +91,16 @@ def write_gradebook(
             said.append(f"Lesson {lesson} goes into the column “{book.header[column]}”.")
         if unclear := columns.unclear.get(lesson):
             said.append(f"It may be one of {', '.join(unclear)}: then name it with --column {lesson}=NAME.")
+        if extras := extras_of(lesson):
+            said.append(
+                f"Its points include the extras, {', '.join(sorted(extras))}. grades.csv has them apart."
+            )
         here = [item for item in grades if item.attempt.lesson == lesson]
         book.enter_possible(column, max(item.attempt.of for item in here))
         left = [book.enter(column, item, overwrite=wishes.overwrite) for item in here if item.row is not None]
         if any(left):
             said.append(f"Left as they are, unless you add --overwrite: {'; '.join(filter(None, left))}.")
-    write_table(path, [list(map(as_text, book.header)), *book.rows])
+    write_table(path, [list(map(as_text, book.header)), *book.rows], roster.dialect)
     (path.parent / ENTERED).write_text(json.dumps(book.entered, indent=1) + "\n", encoding="utf-8")
     return said
 
@@ -110,6 +115,7 @@ class _Book:
         self.rows = [[*map(as_text, row), *[""] * (width - len(row))] for row in roster.rows]
         self.entered = entered
         self._roster = roster
+        self._decimal_mark = _decimal_mark(roster)
 
     def add_column(self, name: str) -> int:
         """The number of a new column: the last, or the last but one where Brightspace marks the end of each line."""
@@ -136,12 +142,21 @@ class _Book:
         for row in self._roster.all_rows_of(item.row):
             cell = self.rows[row][column]
             if cell.strip() in EMPTY or overwrite or _number(cell) in ours:
-                self.rows[row][column] = points
+                self.rows[row][column] = points.replace(".", self._decimal_mark)
                 written += [points] if points not in written else []
             elif _number(cell) != item.points:
                 others.append(cell.strip())
         there = " and ".join(dict.fromkeys(others))
         return f"{item.student} has {there} there and {points} here" if there else ""
+
+
+def _decimal_mark(roster: Roster) -> str:
+    """That of the roster's own numbers. Without any, semicolons mean a spreadsheet that would take 2.5 for a date."""
+    cells = (
+        cell.strip() for row in roster.rows for role, cell in zip(roster.roles, row, strict=False) if not role
+    )
+    marks = {found[1] for cell in cells if (found := re.fullmatch(r"\d+([.,])\d{1,2}", cell))}
+    return "," if marks == {","} or (not marks and roster.dialect.separator == ";") else "."
 
 
 def as_points(value: float) -> str:
@@ -169,10 +184,8 @@ def _read_entered(path: Path) -> dict[str, dict[str, list[str]]]:
     return found
 
 
-def write_table(path: Path, lines: Iterable[Sequence[str]]) -> None:
-    # With a byte order mark Excel reads umlauts, and every platform takes it.
-    with path.open("w", encoding="utf-8-sig", newline="") as file:
-        csv.writer(file).writerows(lines)
+def write_table(path: Path, lines: Iterable[Sequence[str]], dialect: Dialect = STANDARD) -> None:
+    path.write_bytes(dialect.encode(lines))
 
 
 # Finds the column of a gradebook for a lesson's points.

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from aurora_lab.course.grading.report import Submission
 from aurora_lab.course.own_words import key_of
-from aurora_lab.course.submissions.tables import TableError, read_table
+from aurora_lab.course.submissions.tables import STANDARD, Dialect, TableError, read_table
 
 # The names of columns in a class's list: by Canvas, Moodle, Blackboard, Brightspace, ILIAS, and by people.
 #
@@ -118,12 +118,16 @@ class Roster:
     """The class's list, as a learning platform exports it."""
 
     def __init__(
-        self, header: Sequence[str], rows: Sequence[Sequence[str]], roles: Sequence[Role | None] | None = None
+        self,
+        header: Sequence[str],
+        rows: Sequence[Sequence[str]],
+        roles: Sequence[Role | None] | None = None,
+        dialect: Dialect = STANDARD,
     ) -> None:
         """`rows` may include rows that aren't people, such as Canvas's "Points Possible", and somebody once for each
         group.
         """
-        self.header, self.rows = header, rows
+        self.header, self.rows, self.dialect = header, rows, dialect
         self.roles = roles_of(header) if roles is None else list(roles)
         self._by_id: dict[str, set[int]] = {}
         self._by_name: dict[str, set[int]] = {}
@@ -218,7 +222,7 @@ def read_roster(path: Path) -> Roster:
         raise RosterError(
             f"{path} names nobody: it needs a line with the columns' names, and a line for each learner."
         )
-    return Roster(table.header, [cells for _, cells in table.rows], roles)
+    return Roster(table.header, [cells for _, cells in table.rows], roles, table.dialect)
 
 
 def _by_contents(lines: Sequence[Sequence[str]]) -> list[Role | None]:

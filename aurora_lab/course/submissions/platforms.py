@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Any
 
 from aurora_lab.course.grading.grade import Result
+from aurora_lab.course.grading.lessons import extras_of
 from aurora_lab.course.grading.report import Submission
 
 
@@ -40,10 +41,10 @@ def _classroom50(submissions: Sequence[Submission], environ: Mapping[str, str]) 
             "passed": False,
             "score": 0,
             "max-score": 0,
-            "output": f"Not graded. {item.trouble}",
+            "output": note,
         }
         for item in submissions
-        if item.trouble
+        for note in _notes(item)
     ]
     commit = environ.get("COMMIT_URL", "")
     return {
@@ -77,7 +78,14 @@ def _gradescope(submissions: Sequence[Submission], _environ: Mapping[str, str]) 
         for result in submission.results
     ]
     troubles = [f"{item.name}: not graded. {item.trouble}" for item in submissions if item.trouble]
-    return {"score": sum(item.points for item in submissions), "output": "\n".join(troubles), "tests": tests}
+    notes = [f"{item.name}: {note}" for item in submissions if not item.trouble for note in _notes(item)]
+    notes += [
+        f"{item.name}: {item.points} of {item.of} points{item.breakdown}"
+        for item in submissions
+        if item.breakdown
+    ]
+    output = "\n".join([*troubles, *notes])
+    return {"score": sum(item.points for item in submissions), "output": output, "tests": tests}
 
 
 PLATFORMS: Mapping[str, tuple[Path, Callable[[Sequence[Submission], Mapping[str, str]], dict[str, Any]]]] = {
@@ -106,6 +114,12 @@ def _counting(submissions: Sequence[Submission]) -> list[Submission]:
 
 
 def _told(result: Result) -> str:
-    return "\n".join(
-        filter(None, [result.seen, "" if result.passed else result.expected, result.explanation])
-    )
+    extra = "This exercise is an extra." if result.exercise in extras_of(result.lesson) else ""
+    expected = "" if result.passed else result.expected
+    return "\n".join(filter(None, [result.seen, expected, result.explanation, extra]))
+
+
+def _notes(item: Submission) -> list[str]:
+    """What a learner should know of a whole notebook."""
+    notes = [f"Not graded. {item.trouble}"] if item.trouble else []
+    return notes + ([f"Is this the right file? {item.mismatch}"] if item.mismatch else [])

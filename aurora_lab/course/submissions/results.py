@@ -12,7 +12,8 @@ from zipfile import ZIP_DEFLATED, ZipFile
 
 from aurora_lab.course.cards import Card, Mood
 from aurora_lab.course.grading.grade import Result
-from aurora_lab.course.grading.report import Submission, markdown
+from aurora_lab.course.grading.lessons import breakdown
+from aurora_lab.course.grading.report import Submission, markdown, title_of
 from aurora_lab.course.night.record import NUMBER, TITLE
 from aurora_lab.course.places import find_places, read_catalog
 from aurora_lab.course.submissions.counting import (
@@ -203,7 +204,8 @@ def _head(item: Counted) -> str:
     """The points of a lesson, and what a teacher has changed."""
     lesson, earned = item.attempt.lesson, item.attempt.exercises
     what = TITLE if lesson == NUMBER else f"Lesson {lesson}"
-    lines = [f"<h2>{what}: {as_points(item.points)} of {item.attempt.of} points</h2>"]
+    parts = breakdown(lesson, item.exercises, exercises_of(lesson))
+    lines = [f"<h2>{what}: {as_points(item.points)} of {item.attempt.of} points{parts}</h2>"]
     for change in item.changes:
         before = earned.get(change.item, 0)
         what = f"{change.item}: {as_points(before + change.points)} instead of {before}."
@@ -220,6 +222,8 @@ def _tried(submission: Submission, item: Counted) -> str:
         counts = " This one counts." if is_same_file(submission.attempt(), item.attempt) else ""
         about.append(f"{submission.points} of {submission.of} points.{counts}")
     lines = [f"<p>{', '.join(about)}</p>"]
+    if submission.mismatch:
+        lines.append(f"<p><b>Is this the right file? {html.escape(submission.mismatch)}</b></p>")
     if submission.newer:
         lines.append(f"<p>A newer file could not be graded: {html.escape(submission.newer)}</p>")
     return "\n".join([*lines, *(_exercise(result) for result in submission.results)])
@@ -236,7 +240,7 @@ def _exercise(result: Result) -> str:
 
 
 def _card(result: Result) -> Card:
-    title = f"{result.item}: {result.points} of {result.of}"
+    title = f"{title_of(result)}: {result.points} of {result.of}"
     if not result.answered:
         return Card(Mood.OPEN, title, (("", result.seen),))
     if result.passed:

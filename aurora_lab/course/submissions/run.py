@@ -25,6 +25,7 @@ from aurora_lab.course.submissions.class_words import ClassWords
 from aurora_lab.course.submissions.counting import exercises_of
 from aurora_lab.course.submissions.files import File, collect, is_late, whose
 from aurora_lab.course.submissions.kept import Grades, content_of, digest_of
+from aurora_lab.course.submissions.layout import CATEGORY
 from aurora_lab.course.submissions.people import Person, Roster
 from aurora_lab.region.outside.sweeping import sweep
 from aurora_lab.runtime import owned
@@ -97,6 +98,8 @@ def grade_all(
             zip(collected.files, whose(collected.files, roster), strict=True)
         ):
             known = None if named.name else grades.before(file.name)
+            if known and CATEGORY.fullmatch(known.student):  # earlier releases took `late/` for a learner
+                known = None
             person = Person(known.student, known.student_id, known.feedback) if known else named
             people[file.name] = person
             place = scratch / str(number)
@@ -153,10 +156,12 @@ def _take_up(
     traces[begun.content] = traces_in(content)
     trouble = number = key = ""
     same = grades.same(file.name, content, person)
-    if same is None or (words and words.differ(same.lesson)):
+    if same is None or lesson not in ("", same.lesson) or (words and words.differ(same.lesson)):
         try:
             notebook = _read(file.path)
             number = lesson or lesson_of(notebook, file.name)
+            if (own := lesson_of(notebook)) not in ("", number):
+                begun = replace(begun, contains=own)
             key = _key(notebook, number, person, words)
             same = grades.same(file.name, content + key.encode(), person)
         except NotebookError as error:
@@ -164,7 +169,8 @@ def _take_up(
         except CourseError:
             trouble = "It does not say of which lesson it is. Name the lesson with --lesson."
     if same is not None and lesson in ("", same.lesson):
-        return True, replace(same, late=begun.late, feedback=begun.feedback, content=begun.content), None
+        same = replace(same, student=begun.student, student_id=begun.student_id, feedback=begun.feedback)
+        return True, replace(same, late=begun.late, content=begun.content), None
     if trouble:
         return False, replace(begun, trouble=trouble), None
     exercises_of(number)  # broken checks are named now, and not when others have been graded

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import codecs
 import csv
+import json
 import re
-from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
 from io import StringIO
 from itertools import islice, product
 from pathlib import Path
@@ -24,6 +25,9 @@ BETWEEN = ",;\t|"
 SEPARATOR = re.compile(r'"?sep=([^"\r\n])"?[,;\t| ]*(?:\r\n?|\n)', re.IGNORECASE)
 """A first line that tells Excel which character separates the cells."""
 WORKBOOKS = (b"PK", b"\xd0\xcf\x11\xe0")
+BOM = "\ufeff"
+WINDOWS = "aurora-lab-windows"
+"""The name of our handler for the errors of codecs."""
 
 Row = tuple[int, list[str]]
 """A line's number in the file, and its cells."""
@@ -34,10 +38,36 @@ class TableError(Exception):
 
 
 @dataclass(frozen=True, slots=True)
+class Dialect:
+    """How a CSV file is saved. With a byte order mark Excel reads umlauts, and every platform takes it."""
+
+    separator: str = ","
+    encoding: str = "utf-8"
+    has_bom: bool = True
+    names_separator: bool = False
+    """Whether it begins with Excel's line `sep=;`."""
+
+    def encode(self, lines: Iterable[Sequence[str]]) -> bytes:
+        """A file of these lines; in UTF-8 if the dialect's encoding lacks one of their characters."""
+        text = StringIO(newline="")
+        text.write(f"sep={self.separator}\r\n" if self.names_separator else "")
+        csv.writer(text, delimiter=self.separator).writerows(lines)
+        try:
+            errors = WINDOWS if self.encoding == "cp1252" else "strict"
+            return f"{BOM if self.has_bom else ''}{text.getvalue()}".encode(self.encoding, errors)
+        except UnicodeEncodeError:
+            return text.getvalue().encode("utf-8-sig")
+
+
+STANDARD = Dialect()
+
+
+@dataclass(frozen=True, slots=True)
 class Table:
     header: list[str]
     rows: list[Row]
     """Below the header; without empty ones."""
+    dialect: Dialect = STANDARD
 
 
 def read_table(path: Path, known: Callable[[Sequence[list[str]]], int]) -> Table | None:
@@ -45,7 +75,7 @@ def read_table(path: Path, known: Callable[[Sequence[list[str]]], int]) -> Table
 
     `known` gets the lines from a possible header on, and returns how many of its cells name a column.
     """
-    text, marks, above = _text(path), BETWEEN, 0
+    (text, dialect), marks, above = _text(path), BETWEEN, 0
     if named := SEPARATOR.match(text):
         marks, text, above = named[1], text[named.end() :], 1
     best, found = (0, 0, 0), None
@@ -64,7 +94,8 @@ def read_table(path: Path, known: Callable[[Sequence[list[str]]], int]) -> Table
         rows = list(_rows(lines, mark, above))
     except csv.Error as error:
         raise TableError(f"{path} is not a CSV file: {error}.") from error
-    return Table([name.strip() for name in rows[place][1]], rows[place + 1 :])
+    dialect = replace(dialect, separator=mark, names_separator=bool(named))
+    return Table([name.strip() for name in rows[place][1]], rows[place + 1 :], dialect)
 
 
 def _readings(text: str, marks: str) -> list[str]:
@@ -89,7 +120,7 @@ def _rows(text: str, between: str, above: int) -> Iterator[Row]:
     return ((lines.line_num + above, row) for row in lines if any(map(str.strip, row)))
 
 
-def _text(path: Path) -> str:
+def _text(path: Path) -> tuple[str, Dialect]:
     try:
         content = path.read_bytes()
     except OSError as error:
@@ -99,17 +130,34 @@ def _text(path: Path) -> str:
     if content.startswith(WORKBOOKS):
         raise TableError(f"{path} is a workbook. Save it as CSV.")
     try:
-        text = decoded(content)
+        text, dialect = decoded(content), _encoding_of(content)
     except UnicodeDecodeError:
-        text = content.decode("utf-8", "aurora-lab-windows")
-    return text.removeprefix("\ufeff").replace("\0", "")
+        text = content.decode("utf-8", WINDOWS)
+        is_mixed = not content.decode("utf-8", "ignore").isascii()
+        dialect = STANDARD if is_mixed else Dialect(encoding="cp1252", has_bom=False)
+    return text.removeprefix(BOM).replace("\0", ""), dialect
 
 
-def _as_windows(error: UnicodeError) -> tuple[str, int]:
-    """Decode bytes that aren't UTF-8 as Excel's western encoding: the whole file, or a line that was pasted into it."""
+def _encoding_of(content: bytes) -> Dialect:
+    """The encoding of a file in UTF-8, UTF-16 or UTF-32."""
+    encoding = json.detect_encoding(content)
+    if encoding in ("utf-16", "utf-32"):
+        return Dialect(encoding=f"{encoding}-{'le' if content.startswith(codecs.BOM_UTF16_LE) else 'be'}")
+    if encoding == "utf-8-sig":
+        return STANDARD
+    return Dialect(encoding="ascii" if encoding == "utf-8" and content.isascii() else encoding, has_bom=False)
+
+
+def _as_windows(error: UnicodeError) -> tuple[str | bytes, int]:
+    """Decode bytes that aren't UTF-8 as Excel's western encoding: the whole file, or a line that was pasted into it.
+
+    The five bytes that this encoding lacks are encoded again as they came: the file may be in another code page.
+    """
+    if isinstance(error, UnicodeEncodeError):
+        return error.object[error.start : error.end].encode("latin-1"), error.end
     assert isinstance(error, UnicodeDecodeError)
     letter = error.object[error.start : error.start + 1]
     return letter.decode("cp1252", "ignore") or letter.decode("latin-1"), error.start + 1
 
 
-codecs.register_error("aurora-lab-windows", _as_windows)
+codecs.register_error(WINDOWS, _as_windows)

@@ -48,5 +48,5 @@ def test_a_fork_is_graded_by_a_course_that_was_named(event: dict[str, Any], refu
 
 
 def test_a_course_that_is_written_into_the_file_is_taken() -> None:
-    assert set(JOB["env"]) == {"COURSE_REPOSITORY", "COURSE_REF"}
+    assert set(JOB["env"]) == {"COURSE_REPOSITORY", "COURSE_REF", "PASS_MARK"}
     assert "vars." not in str(JOB["steps"])

@@ -267,8 +267,8 @@ def test_a_roster_of_another_shape_gets_a_column_for_each_lesson(tmp_path: Path,
         counted(Learners([graded("1", "ann", 2)], roster), BEST),
         {"05": "Psql"},
     )
-    lines = (tmp_path / "back.csv").read_text(encoding="utf-8-sig").splitlines()
-    assert [line.rpartition(",")[2] for line in lines] == ["05 Psql", "2", ""]
+    lines = (tmp_path / "back.csv").read_text(encoding=encoding).splitlines()
+    assert [line.rpartition(";")[2] for line in lines] == ["05 Psql", "2", ""]
 
 
 def test_a_roster_that_names_nobody_is_one_sentence(tmp_path: Path) -> None:
