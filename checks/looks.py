@@ -280,8 +280,9 @@ def as_number(value: Any, name: str) -> float:
         if NUMBER.fullmatch(found) and not found.startswith("0,"):
             with suppress(ValueError):
                 return float(found.replace(",", ""))
-    elif isinstance(found, int | float) and not math.isnan(found):
-        return float(found)
+    elif isinstance(found, int) or (isinstance(found, float) and not math.isnan(found)):
+        with suppress(OverflowError):
+            return float(found)
     if not isinstance(found, str):
         why = "Which one of these do you mean?" if found and isinstance(found, list | tuple | dict) else ""
     elif re.fullmatch(r"-?\d+,\d+", found):

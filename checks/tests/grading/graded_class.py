@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import csv
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -12,8 +12,10 @@ from click.testing import CliRunner
 from click.testing import Result as Done
 
 from aurora_lab.cli.main import main
+from aurora_lab.course import notebooks
 from aurora_lab.course.grading.grade import Result
 from aurora_lab.course.grading.report import Submission
+from aurora_lab.course.places import find_places
 from aurora_lab.course.submissions.counting import exercises_of
 from aurora_lab.course.submissions.files import collect, is_late, whose
 from aurora_lab.course.submissions.kept import Grades, content_of, digest_of
@@ -37,6 +39,18 @@ def results(lesson: str, solved: int, *, seen: str = "seen", answer: str = "") -
         )
         for number, (exercise, points) in enumerate(exercises_of(lesson).items())
     ]
+
+
+def answered(folder: Path, lesson: str, answers: Mapping[str, str]) -> Path:
+    """A learner's notebook with these answers, by exercise."""
+    handed_out = find_places().lesson(lesson)
+    notebook = notebooks.read(handed_out)
+    for cell in notebook.cells:
+        if (mark := notebooks.mark(cell)).get("role") == "answer":
+            cell.source = answers.get(mark["exercise"], cell.source)
+    folder.mkdir(parents=True, exist_ok=True)
+    (folder / handed_out.name).write_text(notebooks.dumps(notebook), encoding="utf-8")
+    return folder / handed_out.name
 
 
 @dataclass

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import os
 import re
+from pathlib import Path
 from typing import Any
 
 import pytest
 import yaml
 
 from aurora_lab.course.places import find_places
+from graded_class import GradedClass
 from running import ran
 
 JOB: dict[str, Any] = yaml.safe_load(
@@ -45,6 +48,18 @@ def test_a_fork_is_graded_by_a_course_that_was_named(event: dict[str, Any], refu
             said.append(done.stdout)
     assert len(said) == len(refused)
     assert all(words in line for words, line in zip(refused, said, strict=True))
+
+
+@pytest.mark.parametrize(("mark", "solved", "code"), [("", 0, 1), ("", 5, 0), ("80%", 5, 1), ("0", 0, 0)])
+def test_job_fails_below_the_pass_mark(tmp_path: Path, mark: str, solved: int, code: int) -> None:
+    taught = GradedClass(tmp_path)
+    taught.hand_in("ann/05_hands_on_psql.ipynb", solved, "05")
+    (step,) = (step for step in JOB["steps"] if step["name"] == "Grade")
+    options = step["run"].partition("aurora-lab grade")[2].partition("--report")[0]
+    words = ran(
+        ["bash", "-c", f"printf '%s\\n' {options}"], env={**os.environ, "PASS_MARK": mark}, timeout=10
+    )
+    assert taught.grade(*words.stdout.splitlines()).exit_code == code
 
 
 def test_a_course_that_is_written_into_the_file_is_taken() -> None:

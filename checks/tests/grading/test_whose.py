@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
+from io import BytesIO
 from pathlib import Path
 from zipfile import ZipFile
 
@@ -84,6 +85,30 @@ PLACES = {
         *(".", ["a_smith", "b_smith"]),
     ),
     "Brightspace": (["4711-815 - Ann Smith - Dec 1, 2026 600 PM/05.ipynb"], ".", ["Ann Smith"]),
+    "Sakai": (["Lab/Smith, Ann(asmith)/Submission attachment(s)/05.ipynb"], ".", ["Smith, Ann"]),
+    "late ones in a folder": (
+        ["ann/0.ipynb", "late/kim/0.ipynb", "late/lee/0.ipynb"],
+        ".",
+        ["ann", "kim", "lee"],
+    ),
+    "the same, each named": (
+        ["ann/0.ipynb", "late/kim/0.ipynb", "late/lee/0.ipynb"],
+        "*",
+        ["ann", "kim", "lee"],
+    ),
+    "only late ones": (["late/kim/0.ipynb", "late/lee/0.ipynb"], ".", ["kim", "lee"]),
+    "one late one": (["ann.ipynb", "Late submissions/kim/0.ipynb"], ".", ["", "kim"]),
+    "late files": (["ann/0.ipynb", "late/kim.ipynb", "late/lee.ipynb"], ".", ["ann", "", ""]),
+    "sections": (["Monday/ann/0.ipynb", "Section B/late/bo/0.ipynb"], ".", ["ann", "bo"]),
+    "a tutor's folder": (
+        ["ann/0.ipynb", "meyer/kim/0.ipynb", "meyer/lee/0.ipynb"],
+        ".",
+        ["ann", "kim", "lee"],
+    ),
+    "versions": (["ann/final/0.ipynb", "ann/v1/0.ipynb", "bo/late/0.ipynb"], ".", ["ann", "ann", "bo"]),
+    "the same subfolders": ([f"{name}/{sub}/0.ipynb" for name in TWO for sub in "ab"], ".", sorted(TWO * 2)),
+    "teams": (["Group 1/0.ipynb", "Group 2/solution/0.ipynb"], ".", ["Group 1", "Group 2"]),
+    "names that begin like a word": (["Dayo/0.ipynb", "Latessa/0.ipynb"], ".", ["Dayo", "Latessa"]),
     "another's name inside": ([f"{MOODLE}/Bo Lee_4712_assignsubmission_file/05.ipynb"], ".", ["Ann Smith"]),
 }
 
@@ -110,6 +135,40 @@ def test_the_roster_finds_names_that_stand_anywhere(tmp_path: Path) -> None:
     ]
     found = whose(files(tmp_path, names, "."), roster)
     assert [roster.row_of(person) for person in found] == [1, 0, 0, None]
+
+
+def test_the_roster_finds_names_with_dots_and_of_copies(tmp_path: Path) -> None:
+    roster = Roster(["Name", "Email"], [["Ann Smith", "ann@x.org"], ["Ann Lee", "al@x.org"]])
+    names = ["Copy of 05_hands_on_psql - Ann Smith.ipynb", "ann.lee.ipynb"]
+    assert [roster.row_of(person) for person in whose(files(tmp_path, names, "."), roster)] == [0, 1]
+
+
+@pytest.mark.parametrize("is_zipped", [False, True])
+def test_files_are_recognized_by_their_contents(tmp_path: Path, is_zipped: bool) -> None:
+    notebook, inner = '{"cells": [], "nbformat": 4}', BytesIO()
+    with ZipFile(inner, "w") as archive:
+        archive.writestr("work", notebook)
+    contents = {
+        **dict.fromkeys(("ann.ipynb.bin", "emil", "bo.txt", "cy.smith"), notebook.encode()),
+        "di": notebook.encode("utf-16"),
+        "fay.py.txt": b'# %%\nlab.check("00.1")',
+        **dict.fromkeys(("gus.bin", "essay.docx"), inner.getvalue()),
+        **dict.fromkeys(("notes.txt", "settings.json", "Makefile"), b'{"a": 1}'),
+    }
+    given = tmp_path / ("class.zip" if is_zipped else "class")
+    if is_zipped:
+        with ZipFile(given, "w") as archive:
+            for name, content in contents.items():
+                archive.writestr(name, content)
+    else:
+        given.mkdir()
+        for name, content in contents.items():
+            (given / name).write_bytes(content)
+    found = collect([given], tmp_path)
+    is_text = {file.below: file.path.suffix == ".py" for file in found.files}
+    notebooks = ("ann.ipynb.bin", "emil", "bo.txt", "cy.smith", "di", "gus.bin/work")
+    assert is_text == {**dict.fromkeys(notebooks, False), "fay.py.txt": True}
+    assert {Path(name).name for name in found.left_out} == {"essay.docx", "Makefile"}
 
 
 def test_the_roster_parts_an_assignments_name_from_a_learners(tmp_path: Path) -> None:

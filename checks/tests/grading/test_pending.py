@@ -1,0 +1,109 @@
+"""The grader waits for what an answer has started, and says "Not answered" where there is no answer."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import further
+from aurora_lab.course import notebooks
+from aurora_lab.course.checker import Verdict
+from aurora_lab.course.exercises import Exercise, Mistake, Passed, Pending
+from aurora_lab.course.grading import pending
+from aurora_lab.course.grading.grade import Options
+from aurora_lab.course.grading.many import grade_class
+from aurora_lab.course.grading.pending import GRACE_SECONDS, STALL_SECONDS, Waiter
+from aurora_lab.runtime import patience
+from graded_class import answered
+
+
+@dataclass
+class FakeRegion:
+    """Its second Region has a cluster in `state` until a moment. Time passes only in `sleep`."""
+
+    state: str
+    until: float
+    now: float = 0.0
+
+    def sleep(self, seconds: float) -> None:
+        self.now += seconds
+
+    def status(self) -> dict[str, Any]:
+        return {"region": "a", "regions": ["a", "b"], "clusters": [], "databases": [], "dsql": []}
+
+    def there(self, name: str) -> Any:
+        clusters = [{"id": "shop", "status": self.state, "instances": []}] if self.now < self.until else []
+        status = self.status() | {"region": name, "clusters": clusters}
+        return type("View", (), {"status": staticmethod(lambda: status)})
+
+    def judge(self, monkeypatch: pytest.MonkeyPatch, mistake: type[Mistake]) -> tuple[Waiter, Verdict]:
+        monkeypatch.setattr(pending, "sleep", self.sleep)
+        monkeypatch.setattr(patience, "monotonic", lambda: self.now)
+        monkeypatch.setattr(patience, "crowd", lambda: 1.0)
+
+        def check(_region: object, _evidence: object) -> Passed:
+            if self.now < self.until:
+                raise mistake("still-there", "It is there.", "It is gone.")
+            return Passed("It is gone.")
+
+        waiter = Waiter(self)
+        return waiter, waiter.judge(Exercise("05.1", "Delete it", 1, check, (), {}), {})
+
+
+@pytest.mark.parametrize(
+    ("state", "mistake", "seconds"),
+    [
+        ("deleting", Mistake, 10),
+        ("failing-over", Mistake, 10),
+        ("available", Pending, 10),
+        ("available", Mistake, 1),
+    ],
+)
+def test_check_passes_once_the_operation_has_ended(
+    monkeypatch: pytest.MonkeyPatch, state: str, mistake: type[Mistake], seconds: float
+) -> None:
+    region = FakeRegion(state, seconds)
+    assert region.judge(monkeypatch, mistake)[1].passed
+    assert region.now == pytest.approx(seconds, abs=0.5)
+
+
+def test_wrong_answer_fails_after_the_grace_period(monkeypatch: pytest.MonkeyPatch) -> None:
+    region = FakeRegion("available", 1000)
+    waiter, verdict = region.judge(monkeypatch, Mistake)
+    assert (verdict.name, waiter.timed_out) == ("still-there", False)
+    assert region.now == pytest.approx(GRACE_SECONDS, abs=0.5)
+
+
+def test_stalled_operation_is_waited_for_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    region = FakeRegion("creating", 1000)
+    waiter, verdict = region.judge(monkeypatch, Mistake)
+    waiter.wait_until_idle()
+    assert (verdict.passed, waiter.timed_out) == (False, True)
+    assert region.now == pytest.approx(STALL_SECONDS, abs=1)
+
+
+CREATE = """rds.create_db_cluster(DBClusterIdentifier="first", Engine="aurora-postgresql",
+    MasterUsername="me", MasterUserPassword="first-steps-1")"""
+ADD = """rds.create_db_instance(DBInstanceIdentifier="first-1", DBClusterIdentifier="first",
+    Engine="aurora-postgresql", DBInstanceClass="db.t4g.medium")"""
+
+
+@further.grading
+def test_answers_without_waiters_get_their_points(tmp_path: Path) -> None:
+    """Without solutions, as in `points`. The cluster can only be deleted once the cell before has had its effect."""
+    answers = {"00.2": CREATE, "00.3": ADD, "00.6": 'rds.delete_db_instance(DBInstanceIdentifier="first-1")'}
+    path = answered(tmp_path / "ann", "00", answers)
+    notebook = notebooks.read(path)
+    place = next(number for number, cell in enumerate(notebook.cells) if cell.id == "answer-00-6")
+    last = 'rds.delete_db_cluster(DBClusterIdentifier="first", SkipFinalSnapshot=True)'
+    notebook.cells.insert(place + 1, notebooks.code(last, "own"))
+    path.write_text(notebooks.dumps(notebook), encoding="utf-8")
+    (graded,) = grade_class([path], Options(runtime="embedded", solutions=False), 1)
+    assert [item.exercise for item in graded.results if item.passed] == list(answers), graded
+    untouched = {
+        (item.seen, item.explanation, item.printed, item.cells) for item in graded.results if not item.passed
+    }
+    assert untouched == {("Not answered.", "", "", ())}
