@@ -216,7 +216,7 @@ def grade_command(
     is_whole = not graded.left_out and not any(item.trouble for item in graded.submissions)
     handed_in, everybody = Learners(graded.submissions, people), Learners(grades.all(), people)
     newest, odd = odd_ones(handed_in)
-    current = {kept.name for item in graded.submissions if (kept := grades.before(item.name))}
+    current = {stored.name for item in graded.submissions if (stored := grades.before(item.name))}
     _note(*wrong_lessons(handed_in), *merged_files(everybody, current), *_still_not_graded(grades, current))
     if members is not None:
         teams.choose(newest, members)
@@ -236,8 +236,8 @@ def grade_command(
     if platform:
         _tell_platform(platform, graded)
         is_whole = True  # the file says what is missing, and is read only after exit code 0
-    below = [sentence for item in graded.submissions if (sentence := need.shortfall(item))]
-    _note(*(sentence for item in graded.submissions if item.results and (sentence := need.shortfall(item))))
+    below = [item for item in graded.submissions if need.shortfall(item)]
+    _note(*(need.shortfall(item) for item in below if item.results))
     if below or not is_whole:
         sys.exit(1)
 

@@ -39,6 +39,7 @@ from typing import Any
 
 from aurora_lab.course.grading import confine
 from aurora_lab.region.home import Home
+from aurora_lab.region.outside.servers import kill_orphans
 from aurora_lab.runtime.base import RuntimeUnavailableError
 
 BACKLOG = 64
@@ -186,7 +187,11 @@ def _region(request: Request, server: int) -> int:
     if request["memory"] and os.geteuid() == 0:
         hold_in_memory(Home(Path(request["folder"])).data, request["memory"])
     _end_with(server)
-    return daemon.main(request["region"])
+    try:
+        return daemon.main(request["region"])
+    finally:
+        # A region stops only the servers of its instances, and whoever would clean up after it may have been killed.
+        kill_orphans(Home(Path(request["folder"])).data)
 
 
 def _program(request: Request, server: int) -> int:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shutil
 import tempfile
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -18,6 +17,7 @@ from aurora_lab.region.home import Home, RegionInfo
 from aurora_lab.region.outside import client
 from aurora_lab.region.outside.environment import enter
 from aurora_lab.region.outside.launchers import lead_aws_cli
+from aurora_lab.region.outside.sweeping import discard
 from aurora_lab.region.state.clock import DEFAULT_SCALE
 from aurora_lab.runtime import owned, postgis
 from aurora_lab.runtime.environment import Audience, for_jupyter, internal
@@ -71,5 +71,4 @@ def fresh_region(
             info = client.start(home, runtime, scale, templates=shared.templates, launcher=launch)
             yield FreshRegion(home, info, workspace, Path(folder))
         finally:
-            client.stop(home)
-            shutil.rmtree(home.data, ignore_errors=True)
+            discard(home)

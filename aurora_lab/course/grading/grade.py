@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import os
 import re
-import shutil
 import signal
 import subprocess
 import tempfile
@@ -20,7 +19,7 @@ from aurora_lab.course.grading.forked import ALONE, LOOK_SECONDS, NoServerError,
 from aurora_lab.course.grading.fresh_region import GRADING_SCALE
 from aurora_lab.course.notebooks import LARGEST_BYTES
 from aurora_lab.region.home import Home
-from aurora_lab.region.outside import client
+from aurora_lab.region.outside.sweeping import discard
 from aurora_lab.runtime import owned
 from aurora_lab.runtime.environment import PYTHON, internal
 from aurora_lab.runtime.patience import Patience
@@ -178,8 +177,7 @@ def _copy(notebook: Path, folder: Path) -> Path:
 def _end_regions(folder: Path) -> None:
     """End the regions that a killed pytest has left running."""
     for left in folder.glob("aurora-lab-*/home"):
-        client.stop(Home(left))
-        shutil.rmtree(Home(left).data, ignore_errors=True)
+        discard(Home(left))
 
 
 # Runs the pytest that grades: forked from the fork server, which has loaded it, or started if there is none.

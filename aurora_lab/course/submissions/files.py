@@ -388,7 +388,9 @@ def _folders_of_people(files: Sequence[File]) -> list[str]:
         names = {number: "".join(path[level : level + 1]) for number, path in paths.items()}
         one = next(iter(names.values()))
         is_one = bool(ILIAS.fullmatch(one) or (len(names) == 1 and CANVAS.fullmatch(one)))
-        if given is not None and not CONTAINER.fullmatch(one):
+        # In `class/*`, one learner's folder may stand beside folders of several.
+        is_beside = len(groups) > 1 and not any(_is_named(files[number]) for number in names)
+        if (given is not None or is_beside) and not CONTAINER.fullmatch(one):
             # A folder with several notebooks of a lesson is a class's.
             is_one |= _are_of_different_lessons([files[number] for number in names])
         if len(set(names.values())) > 1 or is_one:

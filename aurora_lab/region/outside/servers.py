@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from pathlib import Path
 
 from aurora_lab.region.home import Home
-from aurora_lab.runtime.base import RuntimeUnavailableError
+from aurora_lab.runtime import processes
+from aurora_lab.runtime.base import RuntimeUnavailableError, Server
 
 SERVER_SECONDS = 10.0
 
@@ -19,9 +21,10 @@ def end_servers(home: Home, runtimes: tuple[str, ...] = ("embedded", "auto")) ->
     """
     from aurora_lab.runtime.select import choose  # noqa: PLC0415 - asks the container engine
 
+    for server in _mysql_below(home.data):  # also those of templates, and of other Regions
+        server.stop("fast", SERVER_SECONDS)
     if not home.data.is_dir():
         return
-    end_mysql_servers(home)
     for name in runtimes:
         with suppress(RuntimeUnavailableError):
             runtime, _ = choose(name, home.folder)
@@ -30,6 +33,25 @@ def end_servers(home: Home, runtimes: tuple[str, ...] = ("embedded", "auto")) ->
                     list(threads.map(lambda server: server.stop("fast", SERVER_SECONDS), servers))
             runtime.end_programs(home.data)
             runtime.close()
+
+
+def kill_orphans(folder: Path) -> None:
+    """Kill this machine's servers with files below a temporary folder, whose data nobody needs any more.
+
+    They are found by their command lines: the files may be gone, or in a mount that only their region could see.
+    """
+    for server in _mysql_below(folder):
+        server.kill()
+    for main, data in list(processes.main_processes(folder.resolve())):
+        processes.kill(main, data)
+
+
+def _mysql_below(folder: Path) -> list[Server]:
+    if not list(processes.command_lines(f"--datadir={folder.resolve()}")):
+        return []
+    from aurora_lab.runtime.mysql.server import running_below  # noqa: PLC0415 - only where there is MySQL
+
+    return list(running_below(folder))
 
 
 def end_mysql_servers(home: Home, known: Collection[str] = ()) -> None:

@@ -12,7 +12,7 @@ import psutil
 from aurora_lab.endpoints import hosts_file
 from aurora_lab.region.home import MEMORY, Home
 from aurora_lab.region.outside import client
-from aurora_lab.region.outside.servers import end_servers
+from aurora_lab.region.outside.servers import end_servers, kill_orphans
 from aurora_lab.runtime import building, owned
 
 HOSTS, BEFORE = "hosts", "before"
@@ -34,6 +34,18 @@ def sweep() -> None:
             _remove(path)
 
 
+def discard(home: Home) -> None:
+    """End a temporary region, and the servers that it has left if it crashed. Remove their files.
+
+    Raises RegionError.
+    """
+    info = home.info()
+    if not client.stop(home) and info is not None:
+        end_servers(home, (info.runtime,))
+    kill_orphans(home.data)
+    shutil.rmtree(home.data, ignore_errors=True)
+
+
 def _remove(path: Path) -> None:
     for folder in (path / "home", *path.glob("aurora-lab-*/home")):
         if folder.is_dir():
@@ -42,6 +54,8 @@ def _remove(path: Path) -> None:
                 client.stop(home)
                 end_servers(home)
             shutil.rmtree(home.data, ignore_errors=True)
+    with suppress(OSError, psutil.Error):
+        kill_orphans(path)
     with suppress(OSError):
         # Whoever has changed it since then has taken it over.
         if (path / BEFORE).exists() and hosts_file.read(hosts_file.FILE) == hosts_file.read(path / HOSTS):

@@ -36,7 +36,7 @@ def test_core_and_extras_are_shown_apart(taught: GradedClass) -> None:
 
 @pytest.mark.parametrize(
     ("solved", "need", "code"),
-    [(7, "100%", 0), (6, "100%", 1), (4, "50 %", 0), (7, "8", 1), (7, "101%", 2), (7, "x", 2)],
+    [(7, "100%", 0), (6, "100%", 1), (4, "50 %", 0), (7, "8", 1)],
 )
 def test_pass_mark_in_percent_counts_core_points(
     taught: GradedClass, solved: int, need: str, code: int
@@ -44,6 +44,14 @@ def test_pass_mark_in_percent_counts_core_points(
     taught.hand_in("ann/work.ipynb", solved, "01")
     done = taught.grade("--need", need)
     assert (done.exit_code, "Below the pass mark: class/ann/work.ipynb" in done.output) == (code, code == 1)
+
+
+@pytest.mark.parametrize("need", ["101%", "2.5", "-1", "half"])
+def test_invalid_pass_mark_is_refused(taught: GradedClass, need: str) -> None:
+    taught.hand_in("ann/work.ipynb", 7, "01")
+    done = taught.grade(f"--need={need}")
+    assert done.exit_code == 1
+    assert "neither a whole number of points" in done.output
 
 
 def test_file_named_for_another_lesson_is_reported_to_teacher_and_learner(taught: GradedClass) -> None:

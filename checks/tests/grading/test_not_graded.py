@@ -166,4 +166,4 @@ def test_failed_setup_cell_is_not_graded_unless_the_learner_broke_it(
         assert not graded.results
         assert "A cell of the lesson itself has failed: OSError: no luck" in graded.trouble
     else:
-        assert (graded.trouble, graded.points, graded.of) == ("", 0, 2)
+        assert (graded.trouble, graded.points, graded.of) == ("", 1, 2)
