@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 import shutil
 import sys
+import sysconfig
 import tomllib
 from importlib.metadata import PackageNotFoundError, distribution
 from pathlib import Path
@@ -55,6 +56,18 @@ def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
         _begin_again(missing)
 
 
+def optimized_python(system: Path) -> Path | None:
+    """The system's Python of the same version, if the tests would run much faster with it and nobody chose this one.
+
+    pyenv builds Python without profile-guided optimization, unlike distributions: the tests take 50 % longer.
+    """
+    optimized = "--enable-optimizations" in (sysconfig.get_config_var("CONFIG_ARGS") or "")
+    chosen = os.environ.get("UV_PYTHON") or (ROOT / ".python-version").exists()
+    if optimized or chosen or not system.is_file() or system.samefile(sys.executable):
+        return None
+    return system
+
+
 def _begin_again(missing: list[str]) -> None:
     """Replace this process by the same pytest with the group installed. Raises UsageError where that cannot be."""
     uv = os.environ.get("UV") or shutil.which("uv")
@@ -67,6 +80,10 @@ def _begin_again(missing: list[str]) -> None:
     sys.stderr.write(f"Installing what the tests need (uv run --group {GROUP} pytest) …\n")
     sys.stderr.flush()
     python = f"{sys.version_info.major}.{sys.version_info.minor}"
+    if faster := optimized_python(Path(f"/usr/bin/python{python}")):
+        python = str(faster)
+        sys.stderr.write(f"This Python was built without optimization, so .venv now gets {faster}.\n")
+        sys.stderr.flush()
     command = [
         uv,
         "run",

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import runpy
 import shutil
 import subprocess
 import sys
@@ -51,7 +52,7 @@ def typed(clone: Path, *arguments: str, **environment: str) -> subprocess.Comple
 
 
 def test_pytest_begins_again_with_the_packages_of_the_tests(clone: Path) -> None:
-    done = typed(clone, "-k", "two words", "-n", "3", UV=str(clone / "uv"))
+    done = typed(clone, "-k", "two words", "-n", "3", UV=str(clone / "uv"), UV_PYTHON=sys.executable)
     python = f"{sys.version_info.major}.{sys.version_info.minor}"
     asked = ["run", "--project", str(clone), "--group", "dev", "--python", python, "pytest"]
     assert done.stdout.splitlines() == [*asked, "-k", "two words", "-n", "3", "1"]
@@ -74,3 +75,19 @@ def test_where_they_cannot_be_had_one_sentence_says_so(
     said = (done.stdout + done.stderr).strip()
     assert f"(not-installed-anywhere), {why}. Install them with `uv sync --group dev`" in said
     assert len(said.splitlines()) == 1
+
+
+def test_unoptimized_python_gives_way_to_the_systems(clone: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    optimized_python = runpy.run_path(str(clone / "checks/conftest.py"))["optimized_python"]
+    system = clone / "python3"
+    monkeypatch.delenv("UV_PYTHON", raising=False)
+    monkeypatch.setattr("sysconfig.get_config_var", lambda _name: "'--enable-shared'")
+    assert optimized_python(system) is None, "the system has none of this version"
+    system.touch()
+    assert optimized_python(system) == system
+    assert optimized_python(Path(sys.executable)) is None
+    with monkeypatch.context() as patch:
+        patch.setenv("UV_PYTHON", "3.11.7")
+        assert optimized_python(system) is None
+    monkeypatch.setattr("sysconfig.get_config_var", lambda _name: "'--enable-optimizations'")
+    assert optimized_python(system) is None
