@@ -47,6 +47,8 @@ RESERVED_WORDS = frozenset(_WORDS.split())
 ERRORS = "error/mysql-error-running.log"
 SLOW = "slowquery/mysql-slowquery.log"
 GENERAL = "general/mysql-general.log"
+AUDIT = ("audit.log.1", "audit.log.0")
+"""The files that `runtime/mysql/audit_log.h` writes, the older one first."""
 
 
 class AuroraMySql(Engine):
@@ -175,6 +177,7 @@ FROM (
         found = {ERRORS: log}
         for file in log.with_suffix("").glob("*.log"):  # named after this machine
             found[SLOW if file.stem.endswith("-slow") else GENERAL] = file
+        found |= {f"audit/{name}": log.with_suffix("") / name for name in AUDIT}
         return {name: file for name, file in found.items() if file.is_file()}
 
     def exports(self, log: Path) -> Mapping[str, Path]:

@@ -44,7 +44,7 @@ from aurora_lab.region.resources.documents import (
 from aurora_lab.region.store import Kind, Store
 
 AURORAS_ALONE = OBEYED_BY_AURORA_ALONE.union(item.name for item in AURORA_OWN if item.name.startswith("apg_"))
-ONLY_RECORDED = (NEVER_APPLIED | AURORAS_ALONE | {"server_audit_events"}) - NOT_MODIFIABLE - KEPT_BY_THE_LAB
+ONLY_RECORDED = (NEVER_APPLIED | AURORAS_ALONE) - NOT_MODIFIABLE - KEPT_BY_THE_LAB
 """Parameters that a group accepts, but no server here obeys."""
 APPLIED_ALTHOUGH_FIXED = frozenset({"hot_standby_feedback"})
 STATISTICS_OF_STEPS = ("log_parser_stats", "log_planner_stats", "log_executor_stats")

@@ -4,24 +4,28 @@
  *
  * variables      @@aurora_server_id, @@aurora_version, and @@aurora_read_replica_read_committed, which only has to be
  *                there: a reader of the lab has READ COMMITTED whenever a session asks for it.
+ *                innodb_read_only shows the value of super_read_only: a reader of the lab applies its writer's
+ *                transactions, so InnoDB itself must be writable.
  * tables         information_schema.replica_host_status, so that it can be found and described.
  * refusals       See refusals.h.
  * faults         ALTER SYSTEM CRASH ends the server. ALTER SYSTEM SIMULATE and SHOW VOLUME STATUS are refused by name.
  * logins         See tokens.h.
+ * audit log      See audit_log.h.
  * statements     What stock MySQL doesn't have is replaced in a statement before it is parsed; strings and comments
  *                stay as they are:
  *
  *                information_schema.replica_host_status   the query in the file $AURORA_TOPOLOGY
- *                @@innodb_read_only                       @@global.super_read_only: a reader of the lab applies its
- *                                                         writer's transactions, so InnoDB itself must be writable
+ *                @@innodb_read_only                       @@global.super_read_only, if it can't show that itself
+ *                SET SESSION binlog_format = ROW          an assignment that changes nothing
  *                aurora_version()                         @@aurora_version
  *
- * It uses only what MySQL offers to plugins, so one library serves all versions; build.py compiles it. It needs no
+ * It uses none of MySQL's classes, so one library serves all versions; build.py compiles it. It needs no
  * header of MySQL: plugin.h declares the few structures.
  */
 #define _GNU_SOURCE
 #include <ctype.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stddef.h>
@@ -30,6 +34,7 @@
 #include <string.h>
 #include <strings.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/time.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -39,13 +44,16 @@
 #include "refusals.h"
 #include "tokens.h"
 
-#define LONGEST (16 * 1024) /* Longer statements are passed on as they are: nobody asks for these names there. */
+#define SHORT (16 * 1024) /* A longer statement is only rewritten if a quick search finds one of the names. */
 #define SPARE 4096
 
 /* By which a test knows what the library was made from. */
 const char aurora_lab_source[] = SOURCE;
 
 static char *server_id, *version;
+static bool read_only_is_redirected;
+
+#include "audit_log.h"
 
 /* Statements. */
 
@@ -152,7 +160,7 @@ replace(void *session, struct output *to, const char *start, const char *at, con
 {
 	const char *after, *with = NULL;
 
-	if (*at == '@' && end - at > 2 && at[1] == '@')
+	if (!read_only_is_redirected && *at == '@' && end - at > 2 && at[1] == '@')
 	{
 		const char *global = after_word(at + 2, end, "global");
 
@@ -238,6 +246,61 @@ fault(void *session, struct text query)
 	return NULL;
 }
 
+/* If the assignment that begins with `word` is to the session's binlog_format, returns that name; otherwise NULL. */
+static const char *
+assigns_format(struct word word, struct word *value)
+{
+	if (is(word, "@") && is(next(word), "@"))
+		word = next(next(word));
+	if (is(word, "session local"))
+		word = is(next(word), ".") ? next(next(word)) : next(word);
+	if (!equals(word.text, "binlog_format"))
+		return NULL;
+	*value = is(next(word), ":") ? next(next(word)) : next(word);
+	if (!is(*value, "="))
+		return NULL;
+	*value = next(*value);
+	return word.text.start - word.quoted;
+}
+
+/*
+ * Lets users set their session's binlog_format, as Aurora does. MySQL wants SESSION_VARIABLES_ADMIN for that, with which
+ * they could also turn off the log that readers and backups need here. Those need rows, too, and a session has that
+ * format already. Returns false if the statement doesn't set it.
+ */
+static bool
+sets_format(void *session, struct output *to, struct text query)
+{
+	struct word word = first(query), value;
+	const char *copied = query.start, *name;
+	int depth = 0;
+
+	if (!is(word, "set") || administrates(session))
+		return false;
+	for (bool begins = true; !is_end(word); word = next(word), begins = depth == 0 && is(word, ","))
+	{
+		depth += is(word, "(") - is(word, ")");
+		if (!begins || (name = assigns_format(next(word), &value)) == NULL)
+			continue;
+		if (among(value.text, "statement mixed"))
+		{
+			to->length = 0;
+			put_text(to, ERROR(1235, "binlog_format can only be ROW in the lab: its readers and backups replay the binary "
+							   "log, and a statement may have another result there"));
+			return true;
+		}
+		if (among(value.text, "row default"))
+		{
+			put(to, copied, name - copied);
+			put_text(to, "sql_notes = @@session.sql_notes");
+			copied = value.after;
+		}
+	}
+	if (copied != query.start)
+		put(to, copied, query.start + query.length - copied);
+	return copied != query.start;
+}
+
 /* Returns whether something was replaced. */
 static bool
 rewrite(void *session, struct output *to, struct text query)
@@ -252,7 +315,9 @@ rewrite(void *session, struct output *to, struct text query)
 	}
 	if (memchr(start, '_', query.length) == NULL)
 		return false;
-	if (shows_read_only(to, start, end))
+	if (sets_format(session, to, query))
+		return true;
+	if (!read_only_is_redirected && shows_read_only(to, start, end))
 		return true;
 	while (at < end)
 	{
@@ -272,12 +337,30 @@ rewrite(void *session, struct output *to, struct text query)
 	return changed;
 }
 
+/* Whether a statement has one of the words that are replaced, anywhere. Bulk INSERTs mostly don't. */
+static bool
+has_replaced_name(struct text query)
+{
+	static const char *const names[] = {"aurora_version", "replica_host_status", "innodb_read_only", "binlog_format"};
+	const char *end = query.start + query.length;
+
+	for (const char *at = query.start; (at = memchr(at, '_', end - at)) != NULL; at++)
+		for (size_t each = 0; each < sizeof(names) / sizeof(*names); each++)
+		{
+			ptrdiff_t before = strchr(names[each], '_') - names[each];
+
+			if (at - query.start >= before && after_word(at - before, end, names[each]) != NULL)
+				return true;
+		}
+	return false;
+}
+
 static int
 before_parsing(void *session, const struct parsing *parsing)
 {
 	struct output found = {NULL, 0, 0};
 
-	if (parsing->query.length > LONGEST)
+	if (parsing->query.length > SHORT && !has_replaced_name(parsing->query))
 		return 0;
 	if (!rewrite(session, &found, parsing->query))
 		return 0;
@@ -319,7 +402,7 @@ static int
 fill(void *session, void *tables, void *condition)
 {
 	fail(1235, "Here, this table's rows can be read by SELECT ... FROM information_schema.replica_host_status, "
-		 "in a statement of at most 16 KB, once the instance is available", 0);
+		 "once the instance is available", 0);
 	return 1;
 }
 
@@ -333,6 +416,29 @@ describe(struct table *table)
 
 	table->columns = columns;
 	table->fill = fill;
+	return 0;
+}
+
+/*
+ * Points the variable innodb_read_only at the value of super_read_only, so SHOW VARIABLES, the performance schema, views
+ * and routines all agree. InnoDB has started by now, and reads its own setting without this pointer.
+ */
+static int
+redirect_read_only(void *plugin)
+{
+	if (builtin_innobase_plugin == NULL || &opt_super_readonly == NULL)
+		return 0;
+	for (void **each = builtin_innobase_plugin->variables; *each != NULL; each++)
+	{
+		struct global_switch *variable = *each;
+
+		/* The server has put the plugin's name before the variable's. */
+		if (among(text_of(variable->name), "innodb-read-only innodb_read_only"))
+		{
+			variable->value = &opt_super_readonly;
+			read_only_is_redirected = true;
+		}
+	}
 	return 0;
 }
 
@@ -359,11 +465,15 @@ int _mysql_sizeof_struct_st_plugin_ = sizeof(struct plugin);
 struct plugin _mysql_plugin_declarations_[] = {
 	{
 		AUDIT_PLUGIN, &events, "aurora", "aurora-lab", "What Amazon has changed in MySQL itself", 0,
-		NULL, NULL, NULL, 0x0100, NULL, variables, NULL, 0
+		redirect_read_only, NULL, NULL, 0x0100, NULL, variables, NULL, 0
 	},
 	{
 		AUTHENTICATION_PLUGIN, &by_token, "AWSAuthenticationPlugin", "aurora-lab", "IAM database authentication", 0,
 		NULL, NULL, NULL, 0x0100, NULL, NULL, NULL, 0
+	},
+	{
+		AUDIT_PLUGIN, &audited_events, "server_audit", "aurora-lab", "Advanced Auditing", 0,
+		NULL, NULL, NULL, 0x0100, NULL, audit_variables, NULL, 0
 	},
 	{
 		TABLE_PLUGIN, NULL, "REPLICA_HOST_STATUS", "aurora-lab", "The instances of the cluster", 0,
@@ -382,6 +492,6 @@ claim_version(void)
 	if (server_version != NULL && sscanf(server_version, "%d.%d.%d", &major, &minor, &patch) == 3)
 	{
 		claimed = (major * 10000 + minor * 100 + patch) << 8;
-		_mysql_plugin_declarations_[2].details = &claimed;
+		_mysql_plugin_declarations_[3].details = &claimed;
 	}
 }

@@ -4,10 +4,13 @@ struct text { const char *start; size_t length; };
 
 /* Events. */
 
-enum { GENERAL_CLASS = 0, PARSE_CLASS = 2, TABLE_CLASS = 4, STATEMENT_CLASS = 9 };
+enum { GENERAL_CLASS = 0, CONNECTION_CLASS = 1, PARSE_CLASS = 2, TABLE_CLASS = 4, STATEMENT_CLASS = 9 };
 enum { FAILED = 2, BEFORE_PARSING = 1, REPLACED = 1, UPDATED = 4, WRITTEN = 2 | UPDATED | 8, BEGUN = 1 | 2 };
+enum { ANSWERED = 8, CONNECTED = 1, DISCONNECTED = 2, READ = 1 };
 
-struct failure { int moment, number; unsigned long session; struct text user, message; };
+/* A general event. Its message is the error's text if it has FAILED, and the protocol's command once it is ANSWERED. */
+struct failure { int moment, number; unsigned long session; struct text user, message, query; };
+struct connection { int moment, status; unsigned long session; struct text user, account, external, proxy, host, ip, database; };
 struct parsing { int moment; int *flags; struct text query; struct text *replaced; };
 struct table_use { int kind; unsigned long session; int command; struct text query; void *set; struct text database, table; };
 struct statement { int moment, status; unsigned long session; int command; struct text query; };
@@ -40,6 +43,7 @@ struct audit {
 	unsigned long classes[13];
 };
 struct variable { int flags; const char *name, *description; void *check, *update; char **value; const char *standard; };
+struct global_switch { int flags; const char *name, *description; void *check, *update; bool *value, standard; };
 struct session_switch { int flags; const char *name, *description; void *check, *update; int place; bool standard; void *find; };
 struct column { const char *name; unsigned int length; int type, value; unsigned int flags; const char *old_name; unsigned int opening; };
 struct table { const char *name; struct column *columns; int (*fill)(void *session, void *tables, void *condition); };
@@ -71,9 +75,18 @@ struct memory *mysql_malloc_service = (struct memory *) 0x0100;
 struct rights *security_context_service = (struct rights *) 0x0100;
 struct registries *plugin_registry_service = (struct registries *) 0x0100;
 
-/* MySQL's own plugins use these two as well. The first is `my_printf_error`. */
-extern void fail(unsigned int number, const char *format, int flags, ...) __asm__("_Z15my_printf_errorjPKciz");
+/* MySQL's own plugins use these two as well. The first is `my_printf_error`; on macOS, symbols begin with `_`. */
+#ifdef __APPLE__
+#define SYMBOL(name) "_" name
+#else
+#define SYMBOL(name) name
+#endif
+extern void fail(unsigned int number, const char *format, int flags, ...) __asm__(SYMBOL("_Z15my_printf_errorjPKciz"));
 extern const char server_version[] __attribute__((weak));
+
+/* The server's own variables. They are no part of the interface, so a build of MySQL may not export them. */
+extern struct plugin builtin_innobase_plugin[] __attribute__((weak));
+extern bool opt_super_readonly __attribute__((weak));
 
 static bool
 equals(struct text text, const char *word)
@@ -111,27 +124,49 @@ may(void *session, const char *right)
 	return has;
 }
 
-/* Whether a session's default database is this one. MySQL 8.0.32 doesn't tell. */
-static bool
-uses(void *session, const char *database)
+/* One of a session's names, such as "user" or "priv_host". */
+static struct text
+name_of(void *session, const char *which)
+{
+	void *rights;
+	struct text name = {NULL, 0};
+
+	if (!security_context_service->of(session, &rights))
+		security_context_service->get(rights, which, &name);
+	return name.start != NULL ? name : (struct text) {"", 0};
+}
+
+#define LONGEST_NAME 260
+
+/* Stores a session's default database, or an empty text. MySQL 8.0.32 doesn't tell. */
+static void
+default_database(void *session, char found[LONGEST_NAME])
 {
 	static const char *const names[] = {"mysql_thd_attributes", "mysql_string_converter", "mysql_string_factory"};
 	struct registry *registry = plugin_registry_service->acquire();
 	void *services[3], *string = NULL;
-	char found[256] = "";
 	int count = 0;
 
+	*found = '\0';
 	if (registry == NULL)
-		return false;
+		return;
 	while (count < 3 && registry->acquire(names[count], &services[count]) == 0)
 		count++;
 	if (count == 3 && ((struct attributes *) services[0])->get(session, "schema", &string) == 0 && string != NULL)
 	{
-		((struct converter *) services[1])->write(string, found, sizeof(found), "utf8mb4");
+		((struct converter *) services[1])->write(string, found, LONGEST_NAME, "utf8mb4");
 		((struct strings *) services[2])->destroy(string);
 	}
 	while (count > 0)
 		registry->release(services[--count]);
 	plugin_registry_service->release(registry);
+}
+
+static bool
+uses(void *session, const char *database)
+{
+	char found[LONGEST_NAME];
+
+	default_database(session, found);
 	return strcasecmp(found, database) == 0;
 }

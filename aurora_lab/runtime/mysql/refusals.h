@@ -1,23 +1,18 @@
 /*
- * What Aurora refuses a master user although SHOW GRANTS allows it: to change the database `mysql`, and reserved users.
+ * What Aurora refuses a master user although SHOW GRANTS allows it: to change the database `mysql` and reserved users,
+ * and to take the global read lock.
  *
  * MySQL's own way to except a database, `partial_revokes`, would turn off patterns in grants, which work on Aurora.
  * So this stops scripts and habits, but not somebody who sets out to get around it, as by INSERT ... SELECT into a view.
  */
 
-enum { ACCESS_DENIED = 1044, OPTION_PREVENTS = 1290, USER_FAILED = 1396 };
+enum { ACCESS_DENIED = 1044, USER_DENIED = 1045, OPTION_PREVENTS = 1290, USER_FAILED = 1396 };
 
 static int
 refuse_database(void *session)
 {
-	void *rights;
-	struct text user = {"", 0}, host = {"", 0};
+	struct text user = name_of(session, "priv_user"), host = name_of(session, "priv_host");
 
-	if (!security_context_service->of(session, &rights))
-	{
-		security_context_service->get(rights, "priv_user", &user);
-		security_context_service->get(rights, "priv_host", &host);
-	}
 	fail(ACCESS_DENIED, "Access denied for user '%.*s'@'%.*s' to database 'mysql'", 0,
 		 (int) user.length, user.start, (int) host.length, host.start);
 	return 1;
@@ -88,11 +83,31 @@ reserved_account(struct word name, bool since_84)
 	return name;
 }
 
+/* Refuses FLUSH TABLES WITH READ LOCK, unless it names tables. */
+static int
+check_flush(void *session, struct word what)
+{
+	struct text user, host;
+
+	if (is(what, "local no_write_to_binlog"))
+		what = next(what);
+	if (!is(what, "table tables") || !is(next(what), "with") || administrates(session))
+		return 0;
+	user = name_of(session, "priv_user");
+	host = name_of(session, "priv_host");
+	fail(USER_DENIED, "Access denied for user '%.*s'@'%.*s' (using password: YES). Aurora MySQL allows no global read "
+		 "lock: name the tables, or run mysqldump with --set-gtid-purged=OFF and without --source-data", 0,
+		 (int) user.length, user.start, (int) host.length, host.start);
+	return 1;
+}
+
 static int
 check_statement(void *session, const struct statement *statement, bool since_84)
 {
 	struct word verb = first(statement->query), kind = next(verb), name;
 
+	if (is(verb, "flush"))
+		return check_flush(session, kind);
 	if (!is(verb, "create alter drop rename") || administrates(session))
 		return 0;
 	/* Before the kind, there may be a definer and other options. */

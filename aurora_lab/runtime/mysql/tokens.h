@@ -6,6 +6,8 @@
 #define LONGEST_TOKEN (16 * 1024)
 #define JUDGE_SECONDS 20
 
+#ifdef __linux__
+
 /* A connection to the socket in the cluster's folder, or -1. The folder's path may be too long for an address. */
 static int
 reach_judge(void)
@@ -64,6 +66,17 @@ sign_in(struct client *client, struct login *login)
 		fprintf(stderr, "%.*s\n", (int) answered, answer);
 	return DENIED;
 }
+
+#else
+
+/* The region offers no IAM authentication on other systems. */
+static int
+sign_in(struct client *client, struct login *login)
+{
+	return DENIED;
+}
+
+#endif
 
 /* Such a user has no password: `AS 'RDS'` is only stored. */
 

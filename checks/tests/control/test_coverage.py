@@ -55,8 +55,8 @@ def test_an_action_is_found_however_it_is_written(written: str) -> None:
 def test_parameters_that_no_server_obeys_are_named() -> None:
     output = CliRunner().invoke(main, ["api", "modify-db-parameter-group"]).output
     named = set(re.findall(r"[\w.]+", output.split("no server here obeys:")[1]))
-    assert {"rds.adaptive_autovacuum", "server_audit_events", "wal_buffers"} <= named
-    assert not {"rds.force_ssl", "log_destination", "work_mem"} & named
+    assert {"rds.adaptive_autovacuum", "wal_buffers"} <= named
+    assert not {"rds.force_ssl", "log_destination", "server_audit_events", "work_mem"} & named
 
 
 def test_the_list_has_each_action_that_is_not_here() -> None:

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import csv
 import re
+import time
 import tomllib
 from collections.abc import Iterator
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -283,3 +286,74 @@ def test_a_log_table_is_rotated(new: MySqlCluster, log: str, column: str) -> Non
     assert run(new, count(f"{log}_backup")) + run(new, count(log)) == [(1,), (0,)]
     new.plane.start_reader(new.two, new.one)
     assert new.ask(new.two, count(f"{log}_backup")) == [(1,)]
+
+
+def test_the_global_read_lock_is_refused(new: MySqlCluster) -> None:
+    for statement in ("FLUSH TABLES WITH READ LOCK", "flush /*!40101 LOCAL */ table with read lock"):
+        assert refused(new, statement) == 1045, statement
+    assert run(new, "FLUSH TABLES", "FLUSH TABLES acknowledged WITH READ LOCK", "SELECT 1") == [(1,)]
+
+
+def test_a_session_sets_its_binlog_format(new: MySqlCluster) -> None:
+    for statement in (
+        "SET SESSION binlog_format = 'row', @a = 1",
+        "SET @a = COALESCE(1, 2), @@session.binlog_format := ROW",
+        "/*!50108 SET @@`binlog_format` = DEFAULT, @a = 1 */",
+    ):
+        assert run(new, statement, "SELECT @@binlog_format, @a, @@sql_notes") == [("ROW", 1, 1)], statement
+    assert run(new, "SET @binlog_format = 'MIXED'", "SELECT @binlog_format") == [("MIXED",)]
+    for statement in ("SET GLOBAL binlog_format = ROW", "SET binlog_format = ROW, sql_log_bin = 0"):
+        assert refused(new, statement) == 1227, statement
+    with pytest.raises(pymysql.MySQLError, match="can only be ROW in the lab"):
+        run(new, "SET SESSION binlog_format = 'STATEMENT'")
+
+
+def test_the_audit_log_has_the_chosen_events_and_users(new: MySqlCluster) -> None:
+    file = new.plane.layout.seed / "audit.log.0"
+
+    def audited(parameters: dict[str, str], *statements: str) -> list[list[str]]:
+        """User, operation, object and return code of each entry that a session of the master user causes."""
+        new.plane.apply(replace(new.one, parameters={"server_audit_logging": "ON", **parameters}))
+        try:
+            with new.connect(new.one) as connection, connection.cursor() as cursor:
+                session = str(connection.thread_id())
+                for statement in statements:
+                    with suppress(pymysql.MySQLError):
+                        cursor.execute(statement)
+            gone = f"SELECT COUNT(*) = 0 FROM information_schema.processlist WHERE id = {session}"
+            eventually(
+                lambda: new.plane.mysql_rows(new.one.resource_id, gone, ())[0][0], "the session has ended"
+            )
+        finally:
+            new.plane.apply(new.one)
+        lines = file.read_text(encoding="utf-8").splitlines() if file.exists() else []
+        rows = [row for row in csv.reader(lines, quotechar="'", escapechar="\\") if row[4] == session]
+        assert all(abs(int(row[0]) / 1e6 - time.time()) < 600 and row[1] == "one" for row in rows)
+        return [[row[2], row[6], *row[8:]] for row in rows]
+
+    user, work = (
+        MASTER.username,
+        ("CREATE TABLE audited (t text)", "INSERT INTO audited VALUES ('a,b')", "DROP nothing"),
+    )
+    assert audited({"server_audit_events": "CONNECT,QUERY_DDL"}, *work) == [
+        [user, "CONNECT", "", "0"],
+        [user, "QUERY", work[0], "0"],
+        [user, "QUERY", work[2], "1064"],
+        [user, "DISCONNECT", "", "0"],
+    ]
+    assert audited(
+        {"server_audit_events": "QUERY_DML,TABLE", "server_audit_incl_users": f"a,{user}"}, *work[1:]
+    ) == [
+        [user, "WRITE", "audited", "0"],
+        [user, "QUERY", work[1], "0"],
+    ]
+    (created, _) = audited(
+        {"server_audit_events": "QUERY_DCL"}, "CREATE USER a IDENTIFIED BY 'hidden-7'", "DROP USER a"
+    )
+    assert "hidden-7" not in created[2]
+    for left_out in (
+        {"server_audit_excl_users": user},
+        {"server_audit_incl_users": "a"},
+        {"server_audit_logging": "OFF"},
+    ):
+        assert audited({"server_audit_events": "QUERY", **left_out}, *work) == []

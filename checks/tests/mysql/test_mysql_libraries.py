@@ -55,12 +55,43 @@ def test_a_reader_answers_as_aurora_does(
     assert shared.ask(shared.two, statement) == rows
 
 
+@pytest.mark.parametrize(
+    "question",
+    [
+        "SELECT IF(@@global.`innodb_read_only`, 'ON', 'OFF')",
+        "SHOW VARIABLES WHERE variable_name = 'innodb_read_only'",
+        "SHOW SESSION VARIABLES WHERE variable_name IN ('innodb_read_only', 'nothing')",
+        "SHOW GLOBAL VARIABLES LIKE 'innodb_read%only'",
+        r"/* a driver */ SHOW VARIABLES LIKE 'innodb\_read\_only'",
+        "SELECT variable_value FROM performance_schema.global_variables WHERE variable_name = 'innodb_read_only'",
+        "SELECT variable_value FROM performance_schema.session_variables WHERE variable_name = 'innodb_read_only'",
+        pytest.param(f"SELECT IF(@@innodb_read_only, 'ON', 'OFF') /* {'x' * 20_000} */", id="long statement"),
+    ],
+)
+def test_innodb_read_only_tells_the_role_however_it_is_asked(shared: MySqlCluster, question: str) -> None:
+    answers = [row[-1] for instance in (shared.one, shared.two) for row in shared.ask(instance, question)]
+    assert answers == ["OFF", "ON"]
+
+
+def test_show_variables_agrees_with_select(shared: MySqlCluster) -> None:
+    shown = dict(shared.ask(shared.two, "SHOW VARIABLES"))
+    names = ("innodb_read_only", "aurora_server_id", "aurora_version", "aurora_read_replica_read_committed")
+    assert [shown[name] for name in names] == ["ON", "two", "8.4.7", "OFF"]
+
+
 def test_a_replaced_column_keeps_its_name(shared: MySqlCluster) -> None:
     with shared.connect(shared.one) as connection, connection.cursor(pymysql.cursors.DictCursor) as cursor:
         cursor.execute("SELECT @@innodb_read_only, AURORA_VERSION()")
         assert cursor.fetchone() == {"@@innodb_read_only": 0, "AURORA_VERSION()": "8.4.7"}
 
 
-def test_a_long_statement_is_left_alone(shared: MySqlCluster) -> None:
+def test_strings_in_a_long_statement_are_left_alone(shared: MySqlCluster) -> None:
     text = "aurora_version() " * 2000
     assert shared.ask(shared.one, f"SELECT LENGTH('{text}')") == [(len(text),)]
+
+
+def test_names_are_replaced_in_a_long_statement(shared: MySqlCluster) -> None:
+    statement = (
+        f"SELECT aurora_version(), COUNT(*) FROM information_schema.replica_host_status /* {'x' * 20_000} */"
+    )
+    assert shared.ask(shared.two, statement) == [("8.4.7", 2)]

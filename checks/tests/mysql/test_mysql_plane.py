@@ -225,7 +225,7 @@ def test_a_reset_of_the_binary_log_is_nothing_to_readers_and_backups(
     "statement",
     [
         "SET sql_log_bin = 0",
-        "SET SESSION binlog_format = 'STATEMENT'",
+        "SET SESSION binlog_row_image = 'MINIMAL'",
         "PURGE BINARY LOGS BEFORE NOW()",
         "SET GLOBAL gtid_purged = ''",
         "SET gtid_next = 'AUTOMATIC'",

@@ -90,7 +90,7 @@ def test_what_templates_ask_for_is_possible(call: Client, region: PlainRegion, g
     }
     cluster |= {"binlog_format": "ROW", "binlog_row_image": "FULL", "binlog_row_metadata": "full"}
     cluster |= {"log_bin_trust_function_creators": "1", "require_secure_transport": "ON"}
-    cluster |= {"server_audit_logging": "0", "server_audit_events": "CONNECT,QUERY_DDL"}
+    cluster |= {"server_audit_logging": "1", "server_audit_events": "CONNECT,QUERY_DDL"}
     change(call, group, **cluster)
     change(call, "its", "", connect_timeout="60", log_bin_trust_function_creators="1", slow_query_log="1")
     assert given(region) == {
@@ -98,6 +98,8 @@ def test_what_templates_ask_for_is_possible(call: Client, region: PlainRegion, g
         "log_output": "FILE",
         "tls_version": "TLSv1.2",
         "binlog_row_metadata": "full",
+        "server_audit_logging": "ON",
+        "server_audit_events": "CONNECT,QUERY_DDL",
         "require_secure_transport": "ON",
         "slow_query_log": "ON",
     }
@@ -140,7 +142,6 @@ def test_a_collation_that_a_reset_has_left_alone_is_not_applied(
             "Invalid parameter value: STATEMENT for: binlog_format allowed values",
         ),
         ("log_bin_trust_function_creators", "0", "Invalid parameter value: 0 for: log_bin_trust"),
-        ("server_audit_logging", "1", "Invalid parameter value: 1 for: server_audit_logging allowed values"),
         ("aurora_parallel_query", "ON", "Invalid parameter value: ON for: aurora_parallel_query"),
         (
             "time_zone",
