@@ -23,7 +23,7 @@ from aurora_lab.cluster.mysql.readers import why_behind
 from aurora_lab.cluster.mysql.replay import restore
 from aurora_lab.cluster.mysql.servers import MySqlServers
 from aurora_lab.cluster.mysql.sessions import quoted, said
-from aurora_lab.cluster.mysql.template import LOWER_CASE, MySqlTemplate, defaults, lower_case
+from aurora_lab.cluster.mysql.template import LOWER_CASE, MySqlTemplate, defaults, fits_case
 from aurora_lab.cluster.plane import MEASURE_SECONDS, ClusterPlane, Lag, Nodes, Watch
 from aurora_lab.cluster.types import (
     ClusterError,
@@ -368,6 +368,8 @@ class MySqlWatch(Watch):
 _NUMBER = re.compile(r"-?\d+(\.\d+)?")
 _VARIABLES = {"default_time_zone": "time_zone"}
 """Options whose variable has another name."""
+_TEXTS = ("server_audit_incl_users", "server_audit_excl_users")
+"""Variables whose text may look like a number."""
 _READ_ONLY = 1238
 """ER_INCORRECT_GLOBAL_LOCAL_VAR: the variable can only be set at the start."""
 
@@ -390,14 +392,15 @@ def apply(servers: MySqlServers, spec: InstanceSpec) -> frozenset[str]:
                 if wanted is None:
                     cursor.execute(f"SET GLOBAL {variable} = DEFAULT")
                 else:
-                    cursor.execute(f"SET GLOBAL {variable} = %s", (_literal(wanted),))
+                    value = wanted if name in _TEXTS else _literal(wanted)
+                    cursor.execute(f"SET GLOBAL {variable} = %s", (value,))
             except pymysql.MySQLError as error:
                 if error.args[0] != _READ_ONLY:
                     raise ParameterError(name, said(error)) from error
                 if started != wanted:
                     waiting.add(name)
     servers.layout.set_record(replace(record, spec=spec))
-    if spec.parameters.get(LOWER_CASE, has := lower_case(servers.layout.seed)) != has:
+    if not fits_case(spec.parameters, servers.layout.seed):
         raise ParameterError(LOWER_CASE, "only a new, empty cluster takes another value")
     return frozenset(waiting)
 

@@ -19,7 +19,7 @@ from aurora_lab.cluster.cluster_servers import STOP_SECONDS, ClusterServers, Not
 from aurora_lab.cluster.connections import ADMINISTRATOR
 from aurora_lab.cluster.layout import Layout
 from aurora_lab.cluster.mysql.sessions import MySqlSessions, said
-from aurora_lab.cluster.mysql.template import LOWER_CASE, MySqlTemplate, lower_case, options
+from aurora_lab.cluster.mysql.template import LOWER_CASE, MySqlTemplate, fits_case, lower_case, options
 from aurora_lab.cluster.types import ClusterError, InstanceSpec
 from aurora_lab.runtime.base import Server, ServerSpec
 from aurora_lab.runtime.mysql.server import MySqlRuntime
@@ -119,8 +119,8 @@ class MySqlServers(ClusterServers):
             return {}
 
         notes = self.start_with_fallback(spec, dict(spec.parameters), begin)
-        has = lower_case(self.layout.seed)
-        if spec.parameters.get(LOWER_CASE, has) != has:
+        if not fits_case(spec.parameters, self.layout.seed):
+            has = lower_case(self.layout.seed)
             notes += (
                 f"{spec.identifier} keeps {LOWER_CASE} = {has}: only a new, empty cluster takes another value.",
             )
@@ -145,8 +145,8 @@ class MySqlServers(ClusterServers):
                     if error.args[0] != _BUSY_CLONING or patience.ends():
                         raise ClusterError(f"{writer} could not be copied: {said(error)}") from error
                 sleep(0.1)
-        if lower_case(self.layout.seed) == "1":  # MySQL copies only its own files
-            self.runtime.write(target / LOWER_CASE, "", flush=True)
+        if (case := lower_case(self.layout.seed)) != "0":  # MySQL copies only its own files
+            self.runtime.write(target / LOWER_CASE, case, flush=True)
 
     def stop(self, name: str, mode: str = "fast", seconds: float = STOP_SECONDS) -> None:
         with suppress(ClusterError):

@@ -25,7 +25,11 @@ LAYOUT = 2
 """Increased when the template is made in another way, unless its name's other ingredients show that."""
 ZONES = Path("/usr/share/zoneinfo")
 LOWER_CASE = "lower_case_table_names"
-"""A parameter that is settled when data are first made. A data directory that has 1 has a file of this name."""
+"""A parameter that is settled when data are first made. A data directory has a file of this name, unless it has 0.
+
+On a file system that ignores case, as a Mac's does by default, MySQL refuses 0. There, 2 comes closest: names keep
+their spelling, and are compared without case.
+"""
 _SMALL = {"innodb-redo-log-capacity": "33554432", "innodb-buffer-pool-size": "64M"}
 _LEFT = ("binlog.*", "mysqld.*", "ib_buffer_pool", "auto.cnf", "#ib_*_1.dblwr")
 """Files that belong to a server, not to its data."""
@@ -66,11 +70,12 @@ class MySqlTemplate(TemplateFolder):
         runtime.make_folder(making)
         data, password = making / "data", secrets.token_urlsafe(24)
         runtime.write(making / "users.sql", _users().replace("{password}", password))
-        first = {"init-file": str(making / "users.sql"), LOWER_CASE: str(int(self.lower_case))}
+        case = "1" if self.lower_case else "2" if ignores_case(making / "users.sql") else "0"
+        first = {"init-file": str(making / "users.sql"), LOWER_CASE: case}
         runtime.run_once(data, **{"initialize-insecure": "ON", **first, **_SMALL})
         (making / "users.sql").unlink()
-        if self.lower_case:
-            runtime.write(data / LOWER_CASE, "")
+        if case != "0":
+            runtime.write(data / LOWER_CASE, case)
         tls = Path("server-cert.pem"), Path("server-key.pem")
         settings = options(
             {}, identifier="template", version=self.version, reader=False, name="template", tls=tls, data=data
@@ -182,7 +187,20 @@ def defaults(version: str) -> Mapping[str, str]:
 
 def lower_case(data: Path) -> str:
     """The value of LOWER_CASE with which a data directory was made."""
-    return "1" if (data / LOWER_CASE).exists() else "0"
+    try:
+        return (data / LOWER_CASE).read_text(encoding="ascii") or "1"  # earlier releases left the file empty
+    except FileNotFoundError:
+        return "0"
+
+
+def fits_case(parameters: Mapping[str, str], data: Path) -> bool:
+    """Whether a data directory has the LOWER_CASE that parameters ask for, as far as its file system allows."""
+    return LOWER_CASE not in parameters or (parameters[LOWER_CASE] == "1") == (lower_case(data) == "1")
+
+
+def ignores_case(file: Path) -> bool:
+    """Whether the file system of an existing file finds it under another spelling."""
+    return file.with_name(file.name.swapcase()).exists()
 
 
 def options(

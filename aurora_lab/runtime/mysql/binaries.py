@@ -24,6 +24,7 @@ from aurora_lab.runtime import building, owned
 from aurora_lab.runtime.base import RuntimeUnavailableError
 from aurora_lab.runtime.binaries import Binaries
 from aurora_lab.runtime.mysql.libraries import compiled
+from aurora_lab.runtime.mysql.local_build import local_plugin
 from aurora_lab.runtime.mysql.versions import DEFAULT, SERVERS, major, number, own_version
 
 CRASHED = "crashed"
@@ -120,7 +121,8 @@ def plugins(binaries: Binaries) -> Path:
 
     Raises RuntimeUnavailableError.
     """
-    own = [library for name in ("aurora", "neighbours") if (library := compiled(name)) is not None]
+    aurora = compiled("aurora") or local_plugin(building.own_folder() / "packages")
+    own = [library for library in (aurora, compiled("neighbours")) if library is not None]
     clone = next(
         (file for place in _PLUGINS if (file := binaries.folder / place / "mysql_clone.so").is_file()), None
     )

@@ -1,7 +1,7 @@
 """The libraries that every MySQL server of the lab loads: `aurora.c` and `neighbours.c` describe them.
 
-The compiled ones are in the folder `compiled` (`runtime/rebuild.py`), so that users need no compiler. Other systems
-than Linux do without them: there, AWS's drivers don't recognize Aurora.
+The compiled ones are in the folder `compiled` (`runtime/rebuild.py`), so that users of Linux need no compiler. Other
+systems compile `aurora.c` when they first need it (`local_build.py`), and do without `neighbours.c`.
 """
 
 from __future__ import annotations

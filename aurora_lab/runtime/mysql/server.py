@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import signal
 import socket
 import time
@@ -19,9 +20,10 @@ from pathlib import Path
 import psutil
 
 from aurora_lab.runtime import files, processes
-from aurora_lab.runtime.base import Server, ServerSpec, ServerStartError
+from aurora_lab.runtime.base import Server, ServerSpec, ServerStartError, ToolError
 from aurora_lab.runtime.binaries import Binaries
 from aurora_lab.runtime.embedded import EmbeddedRuntime, EmbeddedServer
+from aurora_lab.runtime.errors import PermanentStartError
 from aurora_lab.runtime.logs import HOST, last_words
 from aurora_lab.runtime.mysql.binaries import CRASHED, binaries_of, plugins
 from aurora_lab.runtime.patience import Patience
@@ -38,9 +40,14 @@ _OWN = {
     # A master user has the right that UNINSTALL PLUGIN asks for.
     **{
         f"loose-{name}": "FORCE_PLUS_PERMANENT"
-        for name in ("aurora", "AWSAuthenticationPlugin", "clone", "replica-host-status")
+        for name in ("aurora", "AWSAuthenticationPlugin", "clone", "replica-host-status", "server-audit")
     },
 }
+_TRANSIENT = re.compile(
+    r"already in use|unable to lock|bind on|memory|too many|no space|disk is full|quota|temporarily|io_setup",
+    re.IGNORECASE,
+)
+"""Errors at a start that may be gone by the next one."""
 _GREETING = 10
 """The first byte that a MySQL server says: the version of its protocol."""
 
@@ -87,7 +94,7 @@ class MySqlRuntime(EmbeddedRuntime):
             server = self._launch(spec)
         while not _greets(server):
             if not server.running():
-                raise ServerStartError(_why_it_ended(spec))
+                raise _why_it_ended(spec)
             if patience.ends(server.cpu_seconds):
                 server.kill()
                 raise ServerStartError(
@@ -115,8 +122,20 @@ class MySqlRuntime(EmbeddedRuntime):
         return [server for server in running_below(below) if server.spec.name not in known]
 
     def run_once(self, data: Path, **options: str) -> None:
-        """Run a server that ends by itself, as for `--initialize-insecure`. Raises ToolError."""
-        self.tool(data.parent, "mysqld", *_arguments(data, options), seconds=300.0)
+        """Run a server that ends by itself, as for `--initialize-insecure`. Raises ToolError, PermanentStartError."""
+        log = data.with_suffix(".err")
+        try:
+            self.tool(
+                data.parent, "mysqld", *_arguments(data, {**options, "log-error": str(log)}), seconds=300.0
+            )
+        except ToolError as error:
+            if _has_refused(log):
+                raise PermanentStartError(
+                    f"MySQL refuses to make a data directory: {_last_error(log)}"
+                ) from error
+            raise ToolError(f"{error} {_last_error(log)}") from error
+        finally:
+            log.unlink(missing_ok=True)
 
     def _launch(self, spec: ServerSpec) -> MySqlServer:
         (spec.data / CRASHED).unlink(missing_ok=True)
@@ -197,19 +216,36 @@ def _greets(server: MySqlServer) -> bool:
     return False
 
 
-def _why_it_ended(spec: ServerSpec) -> str:
+def _why_it_ended(spec: ServerSpec) -> ServerStartError:
     if not is_free(HOST, spec.port):
-        return f"MySQL {spec.name} could not start: port {spec.port} of {HOST} is taken by another program."
-    return f"MySQL {spec.name} ended as it started. Its log {spec.log} says: {_last_error(spec.log)}"
+        return ServerStartError(
+            f"MySQL {spec.name} could not start: port {spec.port} of {HOST} is taken by another program."
+        )
+    kind = PermanentStartError if _has_refused(spec.log) else ServerStartError
+    return kind(f"MySQL {spec.name} ended as it started. Its log {spec.log} says: {_last_error(spec.log)}")
+
+
+def _has_refused(log: Path) -> bool:
+    """Whether a server has given up by itself, for a reason that will still be there at its next start."""
+    errors = [line for line in _since_last_start(log).splitlines() if "[ERROR]" in line]
+    return bool(errors) and errors[-1].endswith("Aborting") and not any(map(_TRANSIENT.search, errors))
 
 
 def _last_error(log: Path) -> str:
     """The first error since the server's last start: those after it are consequences."""
+    text = _since_last_start(log)
+    for line in text.splitlines():
+        if "[ERROR]" in line:
+            return files.plain(line.partition("] ")[2].rpartition("] ")[2])
+    return files.plain(last_words(text)) if text else "(no log)"
+
+
+def _since_last_start(log: Path) -> str:
     with contextlib.suppress(OSError), log.open("rb") as file:
         file.seek(max(0, os.fstat(file.fileno()).st_size - 65536))
-        text = file.read().decode("utf-8", "replace").rpartition("Server - start.")[2]
-        for line in text.splitlines():
-            if "[ERROR]" in line:
-                return files.plain(line.partition("] ")[2].rpartition("] ")[2])
-        return files.plain(last_words(text))
-    return "(no log)"
+        text = file.read().decode("utf-8", "replace")
+        first_line = (
+            "Server - start." if "Server - start." in text else "starting as process"
+        )  # 8.4's, or 8.0's
+        return text.rpartition(first_line)[2]
+    return ""
