@@ -1,0 +1,51 @@
+"""A server that can never start ends in a failed status, and its cause is reported once."""
+
+from __future__ import annotations
+
+import secrets
+from typing import NoReturn
+
+import pytest
+from mysql_paper import MYSQL, create
+
+from aurora_lab.region.clusters import steps
+from aurora_lab.runtime.base import ToolError
+from aurora_lab.runtime.errors import PermanentStartError
+from paper import PaperPlane, PaperRegion
+from waiting import eventually
+
+CAUSE = "the option is not supported"
+
+
+def reports(region: PaperRegion) -> list[str]:
+    return [event["Message"] for event in region.rds("DescribeEvents")["Events"] if CAUSE in event["Message"]]
+
+
+@pytest.mark.parametrize("step", ["create_volume", "start_writer"])
+def test_permanent_error_fails_at_once_with_one_event(
+    region: PaperRegion, monkeypatch: pytest.MonkeyPatch, step: str
+) -> None:
+    def refuse(*_: object) -> NoReturn:
+        raise PermanentStartError(CAUSE)
+
+    monkeypatch.setattr(PaperPlane, step, refuse)
+    create(region)
+    if step == "start_writer":
+        instance = {"DBInstanceIdentifier": "shop-1", "DBInstanceClass": "db.r6g.large", **MYSQL}
+        region.rds("CreateDBInstance", DBClusterIdentifier="shop", **instance)
+    eventually(lambda: "failed" in region.statuses("shop"), "it has failed")
+    assert len(reports(region)) == 1
+
+
+@pytest.mark.ci("retries that last seconds", unless="aurora_lab/region/workers/")
+def test_error_with_a_random_folder_is_not_reported_at_each_retry(
+    region: PaperRegion, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def fail(*_: object) -> NoReturn:
+        raise ToolError(f"/data/template.making-{secrets.token_hex(4)}/data: {CAUSE}")
+
+    monkeypatch.setattr(steps, "PATIENCE_SECONDS", 5.0)
+    monkeypatch.setattr(PaperPlane, "create_volume", fail)
+    create(region)
+    eventually(lambda: region.statuses("shop") == {"failed"}, "it has failed")
+    assert [each.startswith("The cluster could not be created") for each in reports(region)] == [False, True]

@@ -1,0 +1,111 @@
+"""What differs for MySQL on a Mac, with stand-ins: a file system that ignores case, and no binary of the plugin."""
+
+from __future__ import annotations
+
+import logging
+import shutil
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+from typing import NoReturn
+
+import pytest
+
+import further
+from aurora_lab.cluster.mysql import template
+from aurora_lab.runtime import building
+from aurora_lab.runtime.base import RuntimeUnavailableError
+from aurora_lab.runtime.compiler import fetch_zig
+from aurora_lab.runtime.errors import PermanentStartError
+from aurora_lab.runtime.mysql import binaries, local_build
+from aurora_lab.runtime.mysql.libraries import SOURCES
+from aurora_lab.runtime.mysql.server import MySqlRuntime
+from mysql_cluster import DATABASE, MASTER, MySqlCluster, mysql_ground
+from server_place import server_place
+
+MACH_O = bytes.fromhex("cffaedfe")
+
+
+@pytest.fixture
+def mac(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """MySQL's servers find that their disk ignores case, and the lab has no library for this machine."""
+    if sys.platform != "linux" or shutil.which("cc") is None:
+        pytest.skip("the stand-in for a Mac needs Linux, and the program cc")
+    with server_place() as folder:
+        shim, usual = folder / "ignore_case.so", MySqlRuntime._environment
+        source = Path(__file__).with_name("ignore_case.c")
+        subprocess.run(["cc", "-shared", "-fPIC", "-o", shim, source], check=True)
+        monkeypatch.setattr(
+            MySqlRuntime, "_environment", lambda *given: {**usual(*given), "LD_PRELOAD": str(shim)}
+        )
+        monkeypatch.setattr(binaries, "compiled", lambda _name: None)
+        monkeypatch.setattr(binaries, "local_plugin", lambda _packages: local_build.local_plugin(folder))
+        yield
+
+
+@further.mysql
+@pytest.mark.usefixtures("mac")
+def test_cluster_works_on_a_disk_that_ignores_case(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(template, "ignores_case", lambda _file: True)
+    with mysql_ground() as ground, ground.cluster() as cluster:
+        assert isinstance(cluster, MySqlCluster)
+        cluster.one = replace(cluster.one, parameters={"lower_case_table_names": "0"})
+        cluster.start(readers=1)
+        role = "SELECT @@lower_case_file_system, @@lower_case_table_names, @@aurora_server_id, @@innodb_read_only"
+        assert cluster.ask(cluster.two, role) == [(1, 2, "two", 1)]
+        assert cluster.value(cluster.two, "SELECT COUNT(*) FROM information_schema.replica_host_status") == 2
+        assert cluster.plane.apply(cluster.one) == frozenset()
+        cluster.ask(cluster.one, "INSERT INTO acknowledged VALUES (1)")
+        moment = time.time()
+        cluster.ask(cluster.one, "DELETE FROM acknowledged")
+        cluster.plane.backtrack(moment, MASTER)
+        assert cluster.plane.start_writer(cluster.one) == ()
+        assert cluster.value(cluster.one, "SELECT COUNT(*) FROM Acknowledged") == 1
+
+
+@further.mysql
+@pytest.mark.usefixtures("mac")
+def test_server_that_refuses_its_options_fails_for_good_with_its_reason() -> None:
+    """The lab isn't told of the stand-in here, so it asks for lower_case_table_names = 0."""
+    with (
+        mysql_ground() as ground,
+        ground.cluster() as cluster,
+        pytest.raises(
+            PermanentStartError, match=r"refuses to make a data directory: .*lower_case_table_names"
+        ),
+    ):
+        cluster.plane.create_volume(MASTER, DATABASE)
+
+
+def test_a_disk_that_ignores_case_is_recognized(tmp_path: Path) -> None:
+    (file := tmp_path / "users.sql").touch()
+    assert template.ignores_case(file) == (tmp_path / "Users.sql").exists()
+    (tmp_path / "USERS.SQL").touch()
+    assert template.ignores_case(file)
+
+
+def test_without_any_compiler_the_log_says_what_to_do(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    def offline(*_: object) -> NoReturn:
+        raise RuntimeUnavailableError("no network")
+
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setattr(building, "fetch", offline)
+    with caplog.at_level(logging.WARNING):
+        assert local_build.local_plugin(tmp_path) is None
+    assert "(no network). Install a C compiler" in caplog.text
+    assert list(tmp_path.iterdir()) == []
+
+
+@pytest.mark.ci("the plugin compiles for macOS", every=3)
+def test_plugin_compiles_against_the_headers_of_macos(tmp_path: Path) -> None:
+    library = tmp_path / "aurora.so"
+    arguments = local_build.compiler_arguments(library, "darwin")
+    fetch_zig(tmp_path)(["cc", "--target=aarch64-macos", "-Wall", "-Werror", *arguments], SOURCES)
+    shutil.rmtree(tmp_path / "compiler")
+    assert library.read_bytes().startswith(MACH_O)
+    assert b"\0__Z15my_printf_errorjPKciz\0" in library.read_bytes(), "with the underscore of macOS's symbols"
