@@ -2,22 +2,20 @@
 
 from __future__ import annotations
 
-import re
 import threading
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar
 
 from aurora_lab.region.api.errors import aws_error
-from aurora_lab.region.clusters.documents import members
 from aurora_lab.region.clusters.instance_actions import get_instance
 from aurora_lab.region.engines.known import engine_of
 from aurora_lab.region.parameters.effects import user_values
-from aurora_lab.region.resources.documents import CLUSTER, INSTANCE, Cluster, Instance, is_database, server_of
+from aurora_lab.region.resources.documents import CLUSTER, server_of
+from aurora_lab.region.server_logs.exports import Positions, export
 from aurora_lab.region.server_logs.files import (
     HourlyLog,
     LogFile,
-    entries,
     first_lines,
     last_lines,
     log_of,
@@ -124,8 +122,7 @@ class ServerLogs(Part):
 
     def __init__(self, region: RegionState) -> None:
         super().__init__(region)
-        self.read: dict[Path, int] = {}
-        """By log, the position up to which it has been exported."""
+        self.exported: Positions = {}
         self._hourly: dict[Path, HourlyLog] = {}
         self._lock = threading.Lock()
 
@@ -138,57 +135,6 @@ class ServerLogs(Part):
             return self._hourly[log]
 
 
-# Log exports to CloudWatch Logs, with a group for each cluster and a stream for each instance.
-
-MOST = 10_000
-"""How many entries CloudWatch Logs accepts in one call; of more, only the newest are sent."""
-
-
 def write_entries(region: RegionState, backend: Any) -> None:
-    """Send the servers' new log entries to moto's CloudWatch Logs."""
-    read = region.part(ServerLogs).read
-    for group, stream, path, pattern in _exported(region):
-        before = read.get(path, 0)
-        try:
-            size = path.stat().st_size
-            # When a server starts, a long log is begun anew.
-            before = before if size >= before else 0
-            with path.open("rb") as file:
-                file.seek(before)
-                text = file.read()
-        except FileNotFoundError:
-            continue
-        found = list(entries(text, pattern))
-        read[path] = before + len(text)
-        if found:
-            backend.ensure_log_group(group)
-            backend.ensure_log_stream(group, stream)
-            events = [
-                {
-                    "timestamp": int(each.at.timestamp() * 1000),
-                    "message": text[each.begin : each.end].decode("utf-8", "replace").rstrip(),
-                }
-                for each in found[-MOST:]
-            ]
-            backend.put_log_events(group, stream, events)
-
-
-def _exported(region: RegionState) -> Iterator[tuple[str, str, Path, re.Pattern[bytes]]]:
-    """Each exported log's group and stream, its file, and how its entries begin."""
-    for cluster in region.store.all(CLUSTER):
-        for item in members(region, cluster) if cluster["EnabledCloudwatchLogsExports"] else ():
-            yield from _of_instance(region, item, cluster)
-    for item in region.store.all(INSTANCE):
-        if is_database(item):
-            yield from _of_instance(region, item, None)
-
-
-def _of_instance(
-    region: RegionState, item: Instance, cluster: Cluster | None
-) -> Iterator[tuple[str, str, Path, re.Pattern[bytes]]]:
-    engine, name = engine_of(item), item["DBInstanceIdentifier"]
-    group = f"cluster/{cluster['DBClusterIdentifier']}" if cluster else f"instance/{name}"
-    wanted = (cluster or item).get("EnabledCloudwatchLogsExports") or ()
-    for kind, file in engine.exports(log_of(region.home, item, cluster)).items() if wanted else ():
-        if kind in wanted:
-            yield f"/aws/rds/{group}/{kind}", engine.log_stream.format(name), file, engine.log_entry
+    """Called before each answer of moto's CloudWatch Logs."""
+    export(region, backend, region.part(ServerLogs).exported)

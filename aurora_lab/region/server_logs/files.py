@@ -121,6 +121,8 @@ def _last_entry(text: bytes, end: int) -> re.Match[bytes] | None:
 
 
 def _time(entry: re.Match[bytes]) -> datetime:
+    if entry[1].isdigit():  # MySQL's audit log has microseconds since the epoch
+        return datetime.fromtimestamp(int(entry[1]) / 1e6, UTC)
     return datetime.fromisoformat(entry[1].decode()).replace(tzinfo=UTC)
 
 

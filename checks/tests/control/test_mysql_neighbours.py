@@ -10,6 +10,7 @@ from mysql_paper import create, with_writer
 
 from aurora_lab.region.lab.faults import FaultError, do_fault
 from aurora_lab.region.lab.status import Measuring, clusters_status
+from aurora_lab.region.state.events import notify
 from aurora_lab.runtime.mysql.versions import DEFAULT
 from paper import PaperRegion
 from served import Served
@@ -111,6 +112,36 @@ def test_its_logs_get_to_cloudwatch(served: Served) -> None:
         assert found[0]["message"].endswith("SELECT SLEEP(2);")
     groups = logs.describe_log_groups(logGroupNamePrefix="/aws/rds/cluster/shop")["logGroups"]
     assert {item["logGroupName"].rpartition("/")[2] for item in groups} == {"error", "slowquery"}
+
+
+def test_audit_iam_and_instance_logs_get_to_cloudwatch(served: Served) -> None:
+    region = served.region
+    with_writer(region, EnableCloudwatchLogsExports=["audit", "error", "iam-db-auth-error", "instance"])
+    write_logs(region)
+    (log,) = region.home.data.glob("clusters/*/instances/*.log")
+    now = datetime.now(UTC)
+    denied = (
+        f"{now:%Y-%m-%dT%H:%M:%S.%fZ} 0 [Warning] IAM authentication failed for app: The token has expired."
+    )
+    audited = f"{int(now.timestamp() * 1e6)},shop-1,app,127.0.0.1,9,3,QUERY,shop,'SELECT 1',0"
+    log.write_text(f"{log.read_text()}{denied}\n")
+    (log.with_suffix("") / "audit.log.0").write_text(f"{audited}\n")
+    notify(region, "RDS-EVENT-0372", "shop-1")
+
+    def exported(kind: str) -> list[str]:
+        events = served.boto("logs").filter_log_events(logGroupName=f"/aws/rds/cluster/shop/{kind}")["events"]
+        return [event["message"] for event in events]
+
+    assert (exported("audit"), exported("iam-db-auth-error"), len(exported("error"))) == (
+        [audited],
+        [denied],
+        2,
+    )
+    assert [line.partition(" ")[2] for line in exported("instance")] == [
+        "Successfully paused the DB instance."
+    ]
+    file = {"DBInstanceIdentifier": "shop-1", "LogFileName": "audit/audit.log.0"}
+    assert region.rds("DownloadDBLogFilePortion", **file)["LogFileData"] == f"{audited}\n"
 
 
 def test_it_is_in_the_status_without_a_first_database(region: PaperRegion) -> None:
