@@ -14,6 +14,7 @@ from aurora_lab.cli.region.connect import USE, ancestors, detect
 from aurora_lab.cli.typed import say
 from aurora_lab.region.outside import client
 from aurora_lab.region.outside.launchers import lead_aws_cli
+from aurora_lab.region.outside.notices import take_notices
 from aurora_lab.region.state.clock import timestamp
 
 
@@ -30,6 +31,8 @@ def start_command(runtime: str, scale: float | None) -> None:
     info = context.start(home, runtime, scale)
     lead_aws_cli(home, info, os.environ)  # for shells that are still open
     click.echo(f"The region {info.region} is ready ({info.runtime} runtime): {info.url}")
+    for notice in take_notices(home):
+        click.echo(notice)
     say(f"To use it in this shell: {USE[detect(ancestors())]}")
 
 

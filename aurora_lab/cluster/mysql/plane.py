@@ -36,6 +36,7 @@ from aurora_lab.cluster.types import (
     TopologyRow,
 )
 from aurora_lab.runtime.mysql.server import MySqlRuntime
+from aurora_lab.runtime.mysql.versions import LENIENT, made_lenient
 
 
 class MySqlPlane(ClusterPlane):
@@ -75,6 +76,7 @@ class MySqlPlane(ClusterPlane):
         made_from, making = template.ensure(), self.layout.new(self.layout.seed)
         template.copy(making)
         self.layout.set_birth(Birth(made_from, "", master, database))
+        self._mark_lenient(making)
         making.rename(self.layout.seed)
         self.backup.begin()
 
@@ -83,8 +85,13 @@ class MySqlPlane(ClusterPlane):
             if self._begin_volume():
                 making = restore(self.servers, source.image, source.until)
                 self.layout.set_birth(Birth(source.image, "", master, database))
+                self._mark_lenient(making)
                 self.backup.begin_with(making)
                 making.rename(self.layout.seed)
+
+    def _mark_lenient(self, data: Path) -> None:
+        if made_lenient(data):
+            self.servers.runtime.write(self.layout.volume / LENIENT, "")
 
     def _begin_volume(self) -> bool:
         """Prepare the folder, unless the volume exists."""

@@ -9,7 +9,9 @@ from aurora_lab.cluster.mysql.plane import MySqlPlane
 from aurora_lab.cluster.upgrading import lack_of_room
 from aurora_lab.region.clusters.steps import Upgrade
 from aurora_lab.region.resources.documents import Cluster, Instance
+from aurora_lab.region.strict_mode import ADVICE, sets_sql_mode
 from aurora_lab.runtime.mysql.server import MySqlRuntime
+from aurora_lab.runtime.mysql.versions import EARLIER
 
 
 class MySqlUpgrade(Upgrade):
@@ -28,8 +30,11 @@ class MySqlUpgrade(Upgrade):
         servers, name = self._plane.servers, writer["DbiResourceId"].lower()
         return [*upgrading.obstacles(servers, name), *lack_of_room(servers, servers.data(name))]
 
-    def check_minor(self, writer: Instance) -> None:
-        """Nothing is in the way."""
+    def check_minor(self, writer: Instance) -> None:  # noqa: ARG002 - nothing is in the way
+        """Warn a cluster of the one version that is strict by default."""
+        cluster = self.worker.current()
+        if cluster and cluster["EngineVersion"] == EARLIER and not sets_sql_mode(self.worker.region, cluster):
+            self.worker.tell(f"Unlike {EARLIER}, the new version isn't strict: {ADVICE}")
 
     def prepare(self) -> Path:
         MySqlRuntime(self.asked["to"]).plugins  # noqa: B018 - fetches the programs, before the downtime

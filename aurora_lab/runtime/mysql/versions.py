@@ -8,12 +8,20 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from pathlib import Path
 
 DEFAULT = "8.4.mysql_aurora.8.4.7"
 EARLIER = "8.4.mysql_aurora.8.4.2"
 """The default of earlier releases of the lab, which AWS never had. It keeps the parameters' defaults that it had."""
 SERVERS: Mapping[str, str] = {"8.0.mysql_aurora.3.05.2": "8.0.32", EARLIER: "8.4.2", DEFAULT: "8.4.2"}
 """The offered versions, the oldest first, and their servers."""
+LENIENT = "lenient"
+"""A file beside a volume's data: nobody has to be told that its default `sql_mode` isn't strict."""
+
+
+def made_lenient(data: Path) -> bool:
+    """Whether a data directory is of a release with Aurora's `sql_mode`. The same release added this table."""
+    return (data / "mysql" / "rds_configuration.ibd").exists()
 
 
 def major(version: str) -> str:

@@ -1,0 +1,123 @@
+"""No update changes what a stored cluster does to data, and users are told of the one that did.
+
+If a test of pinned values fails, don't change the value here: give the new default to a new engine version only.
+"""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+
+from aurora_lab.cluster.mysql.template import options
+from aurora_lab.region.home import Home
+from aurora_lab.region.outside.notices import take_notices
+from aurora_lab.region.parameters import aurora
+from aurora_lab.region.strict_mode import STRICT
+from aurora_lab.runtime.mysql.versions import SERVERS
+from paper import LOGIN, paper_region
+
+VERSION_3, EARLIER, VERSION_84 = "8.0.mysql_aurora.3.05.2", "8.4.mysql_aurora.8.4.2", "8.4.mysql_aurora.8.4.7"
+MYSQL = {
+    "character_set_server": "utf8mb4",
+    "default_time_zone": "+00:00",
+    "disabled_storage_engines": "MyISAM,MRG_MYISAM,MEMORY,CSV,ARCHIVE,BLACKHOLE,FEDERATED,EXAMPLE",
+    "enforce_gtid_consistency": "ON",
+    "innodb_flush_log_at_trx_commit": "1",
+    "local_infile": "ON",
+    "lower_case_table_names": "0",
+    "secure_file_priv": "NULL",
+    "sync_binlog": "1",
+}
+LENIENT = {**MYSQL, "sql_mode": "NO_ENGINE_SUBSTITUTION"}
+PINNED = {
+    VERSION_3: ("8.0.32", {**LENIENT, "loose_default_authentication_plugin": "mysql_native_password"}),
+    EARLIER: ("8.4.2", MYSQL),
+    VERSION_84: (
+        "8.4.2",
+        {**LENIENT, "require_secure_transport": "ON", "authentication_policy": "*:caching_sha2_password"},
+    ),
+}
+"""By engine version: its MySQL, whose own defaults count, too, and every option that may concern data."""
+HARMLESS = """binlog_expire_logs_seconds binlog_format binlog_row_image gtid_mode host_cache_size
+    innodb_buffer_pool_dump_pct innodb_buffer_pool_size innodb_log_buffer_size innodb_redo_log_capacity log_bin
+    log_bin_trust_function_creators log_error_verbosity log_timestamps loose_aurora_server_id loose_aurora_version
+    loose_mysql_native_password max_binlog_size max_connections performance_schema relay_log relay_log_recovery
+    replica_parallel_workers server_id skip_name_resolve skip_replica_start ssl_cert ssl_key table_definition_cache
+    table_open_cache temptable_max_mmap"""
+"""Options that change neither what a statement stores nor what it returns."""
+POSTGRESQL = """array_nulls backslash_quote bytea_output check_function_bodies client_encoding datestyle
+    default_text_search_config default_transaction_isolation default_transaction_read_only extra_float_digits
+    intervalstyle lc_monetary lc_numeric lc_time lo_compat_privileges row_security search_path session_replication_role
+    standard_conforming_strings synchronous_commit timezone timezone_abbreviations transform_null_equals xmlbinary
+    xmloption"""
+"""PostgreSQL's parameters that do."""
+
+
+@pytest.mark.parametrize("version", sorted({*PINNED, *SERVERS}))
+def test_mysql_defaults_that_concern_data_are_pinned(version: str, tmp_path: Path) -> None:
+    given = options(
+        {}, identifier="a", version=version, reader=False, name="a", tls=(tmp_path, tmp_path), data=tmp_path
+    )
+    named = {name.replace("-", "_"): value for name, value in given.items()}
+    assert (SERVERS[version], {name: named[name] for name in named.keys() - HARMLESS.split()}) == PINNED[
+        version
+    ]
+
+
+def test_postgresql_defaults_that_concern_data_are_pinned() -> None:
+    defaults = {
+        name.lower(): value for name, value in {**aurora.ENGINE_DEFAULTS, **aurora.SYSTEM_DEFAULTS}.items()
+    }
+    assert {name: defaults[name] for name in defaults.keys() & POSTGRESQL.split()} == {
+        "client_encoding": "UTF8",
+        "lo_compat_privileges": "0",
+        "synchronous_commit": "on",
+        "timezone": "UTC",
+    }
+
+
+def test_only_clusters_that_lost_strict_mode_are_told_and_only_once(tmp_path: Path) -> None:
+    old, new = tmp_path / "old-template", tmp_path / "new-template"
+    (new / "mysql").mkdir(parents=True)
+    (new / "mysql/rds_configuration.ibd").touch()
+    group = {"DBClusterParameterGroupName": "strict"}
+    stored = {
+        "changed": (old, {"EngineVersion": VERSION_3}),
+        "newer": (new, {"EngineVersion": VERSION_3}),
+        "still-strict": (old, {"EngineVersion": EARLIER}),
+        "with-group": (old, {"EngineVersion": VERSION_3, **group}),
+    }
+    with paper_region(tmp_path) as region:
+        region.rds(
+            "CreateDBClusterParameterGroup",
+            **group,
+            DBParameterGroupFamily="aurora-mysql8.0",
+            Description="a",
+        )
+        advised = {"ParameterName": "sql_mode", "ParameterValue": STRICT, "ApplyMethod": "immediate"}
+        region.rds("ModifyDBClusterParameterGroup", **group, Parameters=[advised])
+        for name, (template, request) in stored.items():
+            region.rds("CreateDBCluster", DBClusterIdentifier=name, Engine="aurora-mysql", **LOGIN, **request)
+            region.settled(name)
+            volume = (
+                tmp_path / "data/clusters" / region.described(name)["DbClusterResourceId"].lower() / "volume"
+            )
+            volume.mkdir(parents=True, exist_ok=True)
+            birth = {
+                "template": str(template),
+                "first_log": "",
+                "master": None,
+                "database": None,
+                "replication": None,
+            }
+            (volume / "birth.json").write_text(json.dumps(birth))
+        planes = region.planes
+    for count in (1, 0):
+        with paper_region(tmp_path, planes) as region:
+            events = [
+                each for each in region.rds("DescribeEvents")["Events"] if "sql_mode" in each["Message"]
+            ]
+            assert [each["SourceIdentifier"] for each in events] == ["changed"]
+            assert take_notices(Home(tmp_path)) == [events[0]["Message"]] * count
