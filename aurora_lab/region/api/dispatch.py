@@ -20,15 +20,20 @@ from aurora_lab.region.api.codec.base import (
     HttpResponse,
     InvalidInputError,
     Problem,
+    shown,
     validate,
 )
 from aurora_lab.region.api.errors import AwsError, not_implemented
+from aurora_lab.region.api.known_parameters import OFF, known_parameters, new_parameters
 from aurora_lab.region.api.models import paginators, service_model
 
 if TYPE_CHECKING:
     from botocore.model import OperationModel
 
 Method = Callable[..., dict[str, Any] | None]
+
+SDK_HEADER = "amz-sdk-invocation-id"
+"""AWS's SDKs and its CLI send it with every request."""
 
 
 def method_name(operation: str) -> str:
@@ -50,6 +55,7 @@ def answer(
         start, size = pages.window(parameters) if pages else (0, 0)
     except InvalidInputError as error:
         raise codec.refuse(error.problems, operation) from error
+    _refuse_newer(codec, operation, request, parameters)
     if pages:
         parameters = {k: v for k, v in parameters.items() if k not in (pages.marker, pages.limit)}
     refuse_unknown(method, operation, parameters)
@@ -57,6 +63,19 @@ def answer(
     if pages:
         output = pages.cut(output, start, size)
     return codec.result(output, operation, request_id)
+
+
+def _refuse_newer(
+    codec: Codec, operation: OperationModel, request: HttpRequest, parameters: Mapping[str, Any]
+) -> None:
+    """Refuse parameters that are newer than the actions: from the region's botocore, or from the client's SDK."""
+    service = operation.service_model.service_name
+    newer = new_parameters(service, operation.name, operation.input_shape, parameters)
+    # AWS ignores fields that it doesn't know. An SDK sends none, so what our model lacks is a feature of AWS's.
+    if request.header(SDK_HEADER):
+        newer += codec.unmodelled(request, operation)
+    if newer:
+        raise not_implemented(f"The parameter {shown(newer[0])} of {operation.name}")
 
 
 def _pages(operation: OperationModel, method: Method) -> Pages | None:
@@ -246,9 +265,6 @@ def _put(output: dict[str, Any], path: tuple[str, ...], value: Any) -> dict[str,
 # or `refused` by its name, with the reason. None is accepted and ignored: a test compares each table with the
 # service's own model, and fails if AWS has a parameter that the table lacks.
 
-OFF: tuple[object, ...] = (None, False, 0, "", [], {})
-"""Values with which a client requests nothing."""
-
 
 class RequestRules:
     """The parameters of one operation."""
@@ -276,16 +292,11 @@ class RequestRules:
 
     def mistakes(self) -> list[str]:
         """The differences between the table and AWS's model; for the tests."""
-        shape: Any = service_model(self.service).operation_model(self.operation).input_shape
+        # Not the installed botocore's: what that has added is refused before any action sees it.
+        members = {name for name in known_parameters(self.service, self.operation) or () if "." not in name}
         named = [*self.done, *self.recorded, *self.refused]
         return [
-            *(
-                f"{name}: nobody has decided what becomes of it"
-                for name in sorted(set(shape.members) - set(named))
-            ),
-            *(
-                f"{name}: the operation has no such member"
-                for name in sorted(set(named) - set(shape.members))
-            ),
+            *(f"{name}: nobody has decided what becomes of it" for name in sorted(members - set(named))),
+            *(f"{name}: the operation has no such member" for name in sorted(set(named) - members)),
             *(f"{name}: decided twice" for name in sorted({name for name in named if named.count(name) > 1})),
         ]

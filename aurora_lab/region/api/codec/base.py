@@ -39,6 +39,10 @@ class Codec(Protocol):
         """The operation's parameters, converted to their types. Raises AwsError and InvalidInputError."""
         ...
 
+    def unmodelled(self, request: HttpRequest, operation: OperationModel) -> list[str]:
+        """The fields that `parse` has left out because the model lacks them, unless they request nothing."""
+        ...
+
     def refuse(self, problems: Sequence[Problem], operation: OperationModel) -> AwsError:
         """The error that describes the mistakes in the parameters."""
         ...

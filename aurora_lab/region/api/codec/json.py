@@ -39,6 +39,7 @@ from aurora_lab.region.api.codec.base import (
     write_error,
 )
 from aurora_lab.region.api.errors import AwsError
+from aurora_lab.region.api.known_parameters import OFF
 from aurora_lab.runtime.later import cbor2
 
 if TYPE_CHECKING:
@@ -76,6 +77,27 @@ def decode(shape: Any, value: Any, path: Path = ()) -> Any:
         return decoder(shape, value, path)
     except NotOfTypeError as error:
         raise InvalidInputError(Problem(path, "type", value, WANTED[shape.type_name])) from error
+
+
+def _unmodelled(shape: Any, value: Any, prefix: str = "") -> list[str]:
+    """The members that `decode` has left out of a document that it has accepted."""
+    found = []
+    if shape.type_name == "list":
+        for item in value:
+            found += _unmodelled(shape.member, item, prefix)
+    elif shape.type_name == "map":
+        for item in value.values():
+            found += _unmodelled(shape.value, item, prefix)
+    elif shape.type_name == "structure" and not shape.is_document_type:
+        members = {member.serialization.get("name", name): member for name, member in shape.members.items()}
+        for name, item in value.items():
+            if item in OFF:
+                continue
+            if name not in members:
+                found.append(f"{prefix}{name}")
+            elif members[name].serialization.get("location") not in ELSEWHERE:
+                found += _unmodelled(members[name], item, f"{prefix}{name}.")
+    return found
 
 
 def _structure(shape: Any, value: Any, path: Path) -> Any:
@@ -215,6 +237,10 @@ class JsonCodec:
             return {}
         parameters: dict[str, Any] = decode(operation.input_shape, document)
         return parameters
+
+    def unmodelled(self, request: HttpRequest, operation: OperationModel) -> list[str]:
+        shape = operation.input_shape
+        return [] if shape is None else _unmodelled(shape, self.load(request.body))
 
     def load(self, body: bytes) -> Any:
         """The document in a request's body. Raises AwsError."""
@@ -380,6 +406,26 @@ class RestJsonCodec(JsonCodec):
             if value is not None and value != {}:
                 parsed[name] = value
         return parsed
+
+    def unmodelled(self, request: HttpRequest, operation: OperationModel) -> list[str]:
+        shape: Any = operation.input_shape
+        if shape is None:
+            return []
+        found = [] if shape.serialization.get("payload") else super().unmodelled(request, operation)
+        in_query = {
+            member.serialization.get("name", name): member
+            for name, member in shape.members.items()
+            if member.serialization.get("location") == "querystring"
+        }
+        if any(member.type_name == "map" for member in in_query.values()):
+            return found  # It takes every field of the query string.
+        # Some SDKs name the operation in `x-id`.
+        known = {*in_query, *self._route(operation.name).needs, "x-id"}
+        return found + [
+            name
+            for name, text in split_query(request.query)
+            if name not in known and text not in ("", "false") and not name.startswith("X-Amz-")
+        ]
 
     def _body(self, request: HttpRequest, shape: Any, payload: str | None) -> dict[str, Any]:
         if payload is not None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from aurora_lab.region.api.codec.base import (
@@ -39,6 +39,10 @@ POSITION = re.compile(r"[1-9][0-9]{0,9}")
 
 EMPTY_IS_NONE = ("Describe", "Create", "Restore")
 """In these operations, an empty text counts as missing. In a modification it may mean: remove the value."""
+
+NOT_PARAMETERS = frozenset({"Action", "Version", "DestinationRegion", "SourceRegion"})
+"""Fields of the protocol, and those that SDKs add by themselves to copy from another Region."""
+OFF_TEXTS = (None, "", "false", "0")
 
 
 class Node:
@@ -95,6 +99,15 @@ class QueryCodec:
             name: value for name, value in parameters.items() if value != "" or name in shape.required_members
         }
 
+    def unmodelled(self, request: HttpRequest, operation: OperationModel) -> list[str]:
+        fields = {
+            name: value
+            for name, value in _fields(request).items()
+            if value not in OFF_TEXTS and name not in NOT_PARAMETERS and not name.startswith("X-Amz-")
+        }
+        shape = operation.input_shape
+        return list(fields if shape is None else _unmodelled(shape, _tree(fields), ""))
+
     def refuse(self, problems: Sequence[Problem], _operation: OperationModel) -> AwsError:
         """The error for the first problem, worded as RDS does."""
         problem = next((p for p in problems if p.rule == "required"), problems[0])
@@ -148,6 +161,20 @@ def _tree(fields: Mapping[str, str]) -> Node:
             node = node.children.setdefault(step, Node())
         node.value = value
     return root
+
+
+def _unmodelled(shape: Any, node: Node, prefix: str) -> Iterator[str]:
+    if shape.type_name == "list":
+        for holder in [node] if shape.serialization.get("flattened") else node.children.values():
+            for item in holder.children.values():
+                yield from _unmodelled(shape.member, item, prefix)
+    elif shape.type_name == "structure":
+        members = {_wire_name(member, name): member for name, member in shape.members.items()}
+        for name, child in node.children.items():
+            if name in members:
+                yield from _unmodelled(members[name], child, f"{prefix}{name}.")
+            else:
+                yield f"{prefix}{name}"
 
 
 def _value(shape: Any, node: Node, path: Path) -> Any:

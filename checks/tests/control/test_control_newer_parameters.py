@@ -1,0 +1,131 @@
+"""A parameter that AWS has added since the actions were written is refused by name, whichever side knows it."""
+
+from __future__ import annotations
+
+import json
+import tomllib
+from collections.abc import Iterator
+from importlib.metadata import version
+from pathlib import Path
+from typing import Any
+
+import pytest
+from botocore.exceptions import ClientError
+
+import aurora_lab
+from aurora_lab.region.api import known_parameters
+from aurora_lab.region.interfaces import PROVIDERS
+from paper import LOGIN
+from served import Served, served_region
+
+CLUSTER = {"DBClusterIdentifier": "new", "Engine": "aurora-postgresql", **LOGIN}
+SCALING = {"MinCapacity": 0, "MaxCapacity": 2, "SecondsUntilAutoPause": 600}
+
+
+@pytest.fixture(scope="module")
+def served(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Served]:
+    with served_region(tmp_path_factory.mktemp("region")) as found:
+        yield found
+
+
+def refusal(served: Served, client: Any, action: str, **parameters: Any) -> str:
+    with pytest.raises(ClientError) as raised:
+        getattr(client, action)(**parameters)
+    assert served.rds.describe_db_clusters()["DBClusters"] == []
+    assert served.boto("dsql").list_clusters()["clusters"] == []
+    return str(raised.value.response["Error"]["Message"])
+
+
+def newer_client(served: Served, service: str, fields: dict[str, Any]) -> Any:
+    """A client that sends `fields` besides its parameters, as an SDK with a newer model does."""
+
+    def add(params: dict[str, Any], **_: Any) -> None:
+        if isinstance(params["body"], dict):
+            params["body"].update(fields)
+        elif params["method"] == "GET":
+            params["url"] += "?" + "&".join(f"{name}={value}" for name, value in fields.items())
+        else:
+            params["body"] = json.dumps({**json.loads(params["body"]), **fields}).encode()
+
+    client = served.boto(service)
+    client.meta.events.register("before-call", add)
+    return client
+
+
+def test_list_is_that_of_the_pinned_botocore() -> None:
+    project = tomllib.loads((Path(aurora_lab.__file__).parents[1] / "pyproject.toml").read_text())
+    text = known_parameters.FILE.read_text()
+    listed = text.partition("\n")[0].removeprefix("# botocore ")
+    assert f"botocore=={listed}" in project["tool"]["uv"]["constraint-dependencies"]
+    assert set(known_parameters.SERVICES) == set(PROVIDERS)
+    if version("botocore") == listed:
+        assert text == known_parameters.listing()
+
+
+@pytest.mark.parametrize(
+    ("service", "action", "parameters", "new"),
+    [
+        ("dsql", "create_cluster", {"recoveryPeriodInDays": 3}, "recoveryPeriodInDays"),
+        ("rds", "create_db_cluster", {**CLUSTER, "CopyTagsToSnapshot": True}, "CopyTagsToSnapshot"),
+        ("rds", "describe_db_clusters", {"IncludeShared": True}, "IncludeShared"),
+        (
+            "rds",
+            "create_db_cluster",
+            {**CLUSTER, "ServerlessV2ScalingConfiguration": SCALING},
+            "ServerlessV2ScalingConfiguration.SecondsUntilAutoPause",
+        ),
+    ],
+)
+def test_parameter_of_a_newer_botocore_in_the_region_is_refused(
+    served: Served,
+    *,
+    service: str,
+    action: str,
+    parameters: dict[str, Any],
+    new: str,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    listed = known_parameters.known_parameters
+    monkeypatch.setattr(
+        known_parameters, "known_parameters", lambda *names: (listed(*names) or set()) - {new}
+    )
+    assert refusal(served, served.boto(service), action, **parameters).startswith(f"The parameter {new} of ")
+
+
+@pytest.mark.parametrize(
+    ("service", "action", "parameters", "fields", "new"),
+    [
+        ("dsql", "create_cluster", {}, {"ephemeral": "PT12H"}, "ephemeral"),
+        ("dsql", "create_cluster", {}, {"earlyAccess": ["preview-versions"]}, "earlyAccess"),
+        ("dsql", "create_cluster", {}, {"versions": [{"version": "MVR.2026.1"}]}, "versions"),
+        (
+            "dsql",
+            "create_cluster",
+            {},
+            {"multiRegionProperties": {"later": 1}},
+            "multiRegionProperties.later",
+        ),
+        ("dsql", "list_clusters", {}, {"later": "yes"}, "later"),
+        ("rds", "create_db_cluster", CLUSTER, {"Later.member.1": "yes"}, "Later"),
+        (
+            "rds",
+            "create_db_cluster",
+            {**CLUSTER, "Tags": [{"Key": "a"}]},
+            {"Tags.Tag.1.Later": "b"},
+            "Tags.Later",
+        ),
+        ("resourcegroupstaggingapi", "get_resources", {}, {"Later": True}, "Later"),
+    ],
+)
+def test_parameter_of_a_newer_client_is_refused(
+    served: Served, *, service: str, action: str, parameters: dict[str, Any], fields: dict[str, Any], new: str
+) -> None:
+    message = refusal(served, newer_client(served, service, fields), action, **parameters)
+    assert message.startswith(f"The parameter {new} of ")
+
+
+def test_newer_client_may_send_what_requests_nothing(served: Served) -> None:
+    rds = newer_client(served, "rds", {"Later": "false", "Others": ""})
+    assert rds.describe_db_clusters()["DBClusters"] == []
+    tagging = newer_client(served, "resourcegroupstaggingapi", {"Later": False, "Others": []})
+    assert tagging.get_resources()["ResourceTagMappingList"] == []
