@@ -101,9 +101,15 @@ class ClusterActions(Actions):
         region = self.region
 
         def found() -> list[Cluster]:
-            if DBClusterIdentifier is not None:
-                return [get_cluster(region, DBClusterIdentifier)]
-            return filtered(region.store.all(CLUSTER), Filters, CLUSTER_FILTERS)
+            if DBClusterIdentifier is None:
+                return filtered(region.store.all(CLUSTER), Filters, CLUSTER_FILTERS)
+            named = get_cluster(region, DBClusterIdentifier)
+            if not Filters:
+                return [named]
+            filters = rules.with_identifier(Filters, "db-cluster-id", named["DBClusterIdentifier"])
+            if matching := filtered(region.store.all(CLUSTER), filters, CLUSTER_FILTERS):
+                return matching
+            raise aws_error("DBClusterNotFoundFault", f"DBCluster {DBClusterIdentifier} not found.")
 
         wait_until_settled(region, found)
         return {"DBClusters": [show_cluster(region, item) for item in found()]}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import uuid
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
@@ -16,6 +17,7 @@ from aurora_lab.region.clusters.requests import (
 )
 from aurora_lab.region.engines.known import engine_of
 from aurora_lab.region.managed_passwords import status_of
+from aurora_lab.region.records.certificates import valid_till
 from aurora_lab.region.records.engines import DEFAULT_PLATFORM_VERSION
 from aurora_lab.region.records.subnets import subnet_group, vpc_of
 from aurora_lab.region.records.tags import tags_of
@@ -608,6 +610,13 @@ def show_instance(region: RegionState, instance: Instance) -> dict[str, Any]:
         shown.pop("Endpoint", None)
     elif "Endpoint" in shown:
         shown["Endpoint"] = {**shown["Endpoint"], "HostedZoneId": hosted_zone(region)}
+    if "Endpoint" in shown and (authority := instance.get("CACertificateIdentifier")):
+        # Not stored, since the region renews its certificate. Without a readable one, the instance is still described.
+        with suppress(OSError, ValueError):
+            shown["CertificateDetails"] = {
+                "CAIdentifier": authority,
+                "ValidTill": valid_till(region.certificate),
+            }
     if is_database(instance):
         shown |= replication(region.store, instance)
     elif (cluster := region.store.get(CLUSTER, instance["DBClusterIdentifier"])) is not None:

@@ -109,7 +109,10 @@ class ClusterEndpointActions(Actions):
         found = [
             endpoint
             for cluster in clusters
-            for endpoint in (*_built_in(cluster), *endpoints_of(region.store, cluster["DBClusterIdentifier"]))
+            for endpoint in (
+                *_built_in(region, cluster),
+                *endpoints_of(region.store, cluster["DBClusterIdentifier"]),
+            )
         ]
         if DBClusterEndpointIdentifier is not None:
             wanted = own_name(region, "cluster-endpoint", DBClusterEndpointIdentifier)
@@ -149,13 +152,22 @@ class ClusterEndpointActions(Actions):
         return {**public(endpoint), "Status": "deleting"}
 
 
-def _built_in(cluster: Cluster) -> list[DBClusterEndpoint]:
-    status = "available" if cluster["Status"] != "creating" else "creating"
+def _built_in_status(region: RegionState, cluster: Cluster, kind: str) -> str:
+    """AWS creates a cluster's own endpoints with its first instance, and a secondary cluster has no writer."""
+    if cluster["Status"] == "deleting":
+        return "deleting"
+    if kind == "WRITER" and storage_server_of(cluster) is not None:
+        return "inactive"
+    created = any(item["DBInstanceStatus"] != "creating" for item in members(region, cluster))
+    return "available" if created and cluster["Status"] != "creating" else "creating"
+
+
+def _built_in(region: RegionState, cluster: Cluster) -> list[DBClusterEndpoint]:
     return [
         {
             "DBClusterIdentifier": cluster["DBClusterIdentifier"],
             "Endpoint": host,
-            "Status": status,
+            "Status": _built_in_status(region, cluster, kind),
             "EndpointType": kind,
         }
         for host, kind in ((cluster["Endpoint"], "WRITER"), (cluster["ReaderEndpoint"], "READER"))

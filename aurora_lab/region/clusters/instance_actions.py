@@ -137,9 +137,15 @@ class InstanceActions(Actions):
         region = self.region
 
         def found() -> list[Instance]:
-            if DBInstanceIdentifier is not None:
-                return [get_instance(region, DBInstanceIdentifier)]
-            return filtered(region.store.all(INSTANCE), Filters, INSTANCE_FILTERS)
+            if DBInstanceIdentifier is None:
+                return filtered(region.store.all(INSTANCE), Filters, INSTANCE_FILTERS)
+            named = get_instance(region, DBInstanceIdentifier)
+            if not Filters:
+                return [named]
+            filters = rules.with_identifier(Filters, "db-instance-id", named["DBInstanceIdentifier"])
+            if matching := filtered(region.store.all(INSTANCE), filters, INSTANCE_FILTERS):
+                return matching
+            raise aws_error("DBInstanceNotFoundFault", f"DBInstance {DBInstanceIdentifier} not found.")
 
         wait_until_settled(region, found)
         return {"DBInstances": [show_instance(region, item) for item in found()]}

@@ -7,6 +7,11 @@ thumbprint is given: AWS's would not match that bundle.
 
 from __future__ import annotations
 
+import re
+import ssl
+from datetime import UTC, datetime
+from functools import lru_cache
+from pathlib import Path
 from typing import Final
 
 from aurora_lab.region.api.errors import aws_error
@@ -24,6 +29,25 @@ AUTHORITIES: Final = (
     ("rds-ca-rsa4096-g1", "2021-05-24T22:03:20Z", "2121-05-24T23:03:20Z"),
 )
 AUTHORITY_NAMES: Final = tuple(name for name, _, _ in AUTHORITIES)
+# X.509's Validity in DER (RFC 5280, 4.1.2.5): a sequence of two times, with two digits for years before 2050.
+VALIDITY: Final = re.compile(
+    rb"\x30.[\x17\x18].\d{12,14}Z(?:\x17\x0d(?P<short>\d{12})|\x18\x0f(?P<long>\d{14}))Z", re.DOTALL
+)
+
+
+def valid_till(certificate: Path) -> str:
+    """When the server certificate in a PEM file expires. Raises OSError, ValueError."""
+    return _valid_till(certificate, certificate.stat().st_mtime_ns)
+
+
+@lru_cache(maxsize=32)
+def _valid_till(certificate: Path, _modified: int) -> str:
+    # Not with `cryptography`: importing it would add 10 MB to every region that describes an instance.
+    validity = VALIDITY.search(ssl.PEM_cert_to_DER_cert(certificate.read_text(encoding="ascii")))
+    if validity is None:
+        raise ValueError(f"{certificate} is no X.509 certificate")
+    digits = validity["long"] or b"20" + validity["short"]
+    return f"{datetime.strptime(digits.decode(), '%Y%m%d%H%M%S').replace(tzinfo=UTC):%Y-%m-%dT%H:%M:%SZ}"
 
 
 class CertificateActions(Actions):

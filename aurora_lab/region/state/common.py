@@ -24,6 +24,15 @@ AVAILABILITY_ZONES = ("a", "b", "c")
 IDENTIFIER = re.compile(r"[A-Za-z](?:-?[A-Za-z0-9])*")
 
 Filters = Sequence[Mapping[str, Any]]
+IDENTIFIER_FILTERS: Final = {"db-cluster-id": "cluster", "db-instance-id": "db"}
+"""Filters that take identifiers, or ARNs of this resource type."""
+FILTER_TITLES: Final = {
+    "db-cluster-id": "DB Cluster Identifiers",
+    "db-instance-id": "DB Instance Identifiers",
+    "engine": "Engine Names",
+    "parameter-name": "ParameterNames",
+}
+"""What AWS's errors call the values of a filter."""
 
 
 def public(document: Mapping[str, Any]) -> dict[str, Any]:
@@ -73,16 +82,37 @@ def filtered(
 ) -> list[T]:
     """The documents that pass every filter; `known` has, for each filter's name, the value that it compares.
 
-    Raises AwsError InvalidParameterValue for a filter that the operation does not have.
+    Raises AwsError InvalidParameterValue for a filter that the operation does not have or a malformed identifier,
+    InvalidParameterCombination for a filter without values.
     """
     result = list(documents)
     for each in filters or ():
         reading = known.get(each["Name"])
         if reading is None:
             raise bad_value(f"Unrecognized filter name: {each['Name']}")
+        _check_filter_values(each["Name"], each["Values"])
         wanted = set(each["Values"])
         result = [item for item in result if wanted & set(_as_list(reading(item)))]
     return result
+
+
+def _check_filter_values(name: str, values: Sequence[str]) -> None:
+    if not values:
+        title = FILTER_TITLES.get(name, f"values of the filter {name}")
+        raise bad_combination(f"The list of {title} must not be empty.")
+    for value in values if name in IDENTIFIER_FILTERS else ():
+        arn = parse_arn(value)
+        of_this_type = arn is not None and (arn.service, arn.kind) == ("rds", IDENTIFIER_FILTERS[name])
+        identifier(arn.name if arn and of_this_type else value, f"Filter: {name}")
+
+
+def with_identifier(filters: Filters | None, name: str, value: str) -> Filters:
+    """The filters of a request that also names a resource, which counts as one more value of the filter `name`."""
+    values = [each for item in filters or () if item["Name"] == name for each in item["Values"]]
+    return [
+        *(item for item in filters or () if item["Name"] != name),
+        {"Name": name, "Values": [*values, value]},
+    ]
 
 
 def no_filters(filters: Filters | None) -> None:

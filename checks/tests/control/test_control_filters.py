@@ -63,3 +63,41 @@ def test_filters_are_those_that_aws_documents(region: PaperRegion, operation: st
         region.rds(operation, **asked, Filters=[{"Name": name, "Values": ["nothing"]}])
     with pytest.raises(AwsError, match="Unrecognized filter name: colour"):
         region.rds(operation, **asked, Filters=[{"Name": "colour", "Values": ["red"]}])
+
+
+@pytest.mark.parametrize("operation", [name for name, filters in documented().items() if filters])
+def test_filter_without_values_is_refused(region: PaperRegion, operation: str) -> None:
+    for name in documented()[operation]:
+        filters = [{"Name": name, "Values": []}]
+        code, message = region.rds.refused(operation, **NEEDED.get(operation, {}), Filters=filters)
+        assert (code, message.endswith("must not be empty.")) == ("InvalidParameterCombination", True)
+
+
+@pytest.mark.parametrize(
+    ("operation", "name", "resource"),
+    [
+        ("DescribeDBInstances", "db-instance-id", "snapshot:shop-1"),
+        ("DescribeDBInstances", "db-instance-id", "db:"),
+        ("DescribeDBInstances", "db-cluster-id", "db:shop-1"),
+        ("DescribeDBSnapshots", "db-instance-id", "snapshot:shop-1"),
+        ("DescribeDBClusters", "db-cluster-id", "cluster-snapshot:shop"),
+    ],
+)
+def test_identifier_filter_refuses_other_arns(
+    region: PaperRegion, operation: str, name: str, resource: str
+) -> None:
+    for value in (f"arn:aws:rds:{region.name}:{region.account}:{resource}", "shop*"):
+        code, message = region.rds.refused(operation, Filters=[{"Name": name, "Values": [value]}])
+        assert code == "InvalidParameterValue"
+        assert message.startswith(f"The parameter Filter: {name} is not a valid identifier.")
+
+
+@pytest.mark.parametrize(("kind", "name"), [("DBInstance", "shop-1"), ("DBCluster", "shop")])
+def test_filters_apply_beside_an_identifier(region: PaperRegion, kind: str, name: str) -> None:
+    def request(filter_name: str, value: str) -> dict[str, Any]:
+        return {f"{kind}Identifier": name, "Filters": [{"Name": filter_name, "Values": [value]}]}
+
+    operation = f"Describe{kind}s"
+    assert len(region.rds(operation, **request("engine", "aurora-postgresql"))[f"{kind}s"]) == 1
+    assert region.rds.refused(operation, **request("engine", "aurora-mysql"))[0].startswith(f"{kind}NotFound")
+    assert region.rds.refused(operation, **request("colour", "red"))[0] == "InvalidParameterValue"

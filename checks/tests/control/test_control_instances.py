@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import re
 from datetime import UTC, datetime, timedelta
+from pathlib import Path
 from typing import Any
 
 import pytest
+from cryptography import x509
 
 from aurora_lab.region.api.errors import AwsError
 from aurora_lab.region.clusters.maintenance import is_open
 from paper import PaperRegion
+from paper_databases import paper_databases
 from waiting import eventually
 
 ROLE = "arn:aws:iam::123456789012:role/monitor"
@@ -278,3 +281,23 @@ def test_upgrades_wait_for_the_window_and_can_be_put_off(region: PaperRegion) ->
     region.halt()
     region.rds("ApplyPendingMaintenanceAction", **arn, ApplyAction="db-upgrade", OptInType="immediate")
     assert region.described("shop")["Status"] == "upgrading"
+
+
+@pytest.mark.parametrize("encrypted", [True, False])
+def test_instance_may_repeat_storage_encrypted_of_its_cluster(region: PaperRegion, encrypted: bool) -> None:
+    region.cluster("shop", instances=0, StorageEncrypted=encrypted)
+    with pytest.raises(AwsError, match="Set storage encryption for the DB Cluster"):
+        region.instance("shop", "shop-1", StorageEncrypted=not encrypted)
+    region.instance("shop", "shop-1", StorageEncrypted=encrypted)
+    assert shown(region)["StorageEncrypted"] is encrypted
+
+
+def test_certificate_details_have_the_expiry_of_the_server_certificate(tmp_path: Path) -> None:
+    with paper_databases(tmp_path) as region:
+        region.cluster("shop")
+        region.database("pg")
+        expiry = x509.load_pem_x509_certificate(region.certificate.read_bytes()).not_valid_after_utc
+        for name in ("shop-1", "pg"):
+            details = shown(region, name)["CertificateDetails"]
+            assert details["CAIdentifier"] == "rds-ca-rsa2048-g1"
+            assert datetime.fromisoformat(str(details["ValidTill"])) == expiry

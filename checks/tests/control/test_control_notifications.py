@@ -86,6 +86,7 @@ def heard_until(served: Served, queue: str, text: str) -> list[str]:
         ({"SubscriptionName": "a b"}, "InvalidParameterValue", "SubscriptionName"),
         ({"SubscriptionName": "THERE"}, "SubscriptionAlreadyExist", "THERE"),
         ({"SourceType": "db-clusters"}, "InvalidParameterValue", "db-cluster,"),
+        ({"EventCategories": ["failover"]}, "InvalidParameterCombination", "Categories must also be null"),
         ({"SourceIds": ["shop"]}, "InvalidParameterCombination", "SourceType"),
         ({"SourceType": "db-cluster", "SourceIds": ["nobody"]}, "SourceNotFound", "nobody"),
         ({"SourceType": "zero-etl", "SourceIds": ["nobody"]}, "SourceNotFound", "zero-etl"),
@@ -109,6 +110,17 @@ def test_what_is_wrong_with_a_subscription(
     assert caught.value.response["Error"]["Code"] == code
     with pytest.raises(rds.exceptions.SubscriptionNotFoundFault):
         rds.describe_event_subscriptions(SubscriptionName="new")
+
+
+def test_categories_keep_needing_a_source_type(served: Served) -> None:
+    rds, (topic, _) = served.rds, served.topic("typed")
+    rds.create_event_subscription(
+        SubscriptionName="typed", SnsTopicArn=topic, SourceType="db-cluster", EventCategories=["failover"]
+    )
+    with pytest.raises(ClientError, match="Categories must also be null"):
+        rds.modify_event_subscription(SubscriptionName="typed", SourceType="")
+    (kept,) = rds.describe_event_subscriptions(SubscriptionName="typed")["EventSubscriptionsList"]
+    assert kept["SourceType"] == "db-cluster"
 
 
 def test_each_hears_of_what_it_has_asked_for(served: Served) -> None:
