@@ -61,7 +61,7 @@ def account_options(command: F) -> F:
         click.option(
             "--profile",
             help="The profile of ~/.aws whose keys are used. Otherwise those of your shell; in a shell of the lab, "
-            "the profile `default`.",
+            "your AWS_PROFILE or the profile `default`.",
         ),
     ):
         command = option(command)

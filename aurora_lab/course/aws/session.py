@@ -12,7 +12,6 @@ import shutil
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Any
 from urllib.parse import urlsplit
 
 import boto3  # type: ignore[import-untyped]
@@ -21,14 +20,13 @@ from botocore import exceptions
 from botocore.credentials import RefreshableCredentials
 from botocore.exceptions import BotoCoreError, ClientError
 
+from aurora_lab.course.aws.credentials import helper_environment, user_session
 from aurora_lab.region.home import DUMMY_KEY, DUMMY_SECRET, RegionInfo
 from aurora_lab.region.outside import launchers
 from aurora_lab.region.outside.environment import inside
 
 REGION = "us-east-1"
 """The Region of the prices in the fact table."""
-OF_THE_MACHINE = ("container-role", "iam-role")
-"""Where botocore finds keys that nobody has chosen. To do so, it also asks a network address."""
 LOOPBACK = ("127.0.0.1", "localhost", "::1")
 
 EXPIRED = frozenset({"ExpiredToken", "ExpiredTokenException", "RequestExpired"})
@@ -74,23 +72,21 @@ def real_session(profile: str | None, region: str, folder: str = "~/.aws") -> bo
     """A session on AWS with the keys of `profile`. Raises RealAwsError, CredentialsError.
 
     Without a profile botocore looks as it always does: the shell's keys, `AWS_PROFILE`, then the profile `default`.
-    Where the shell or kernel is the lab's, its keys and files are passed over: the profile `default` of `folder`.
+    Where the shell or kernel is the lab's, the user's own `AWS_PROFILE` and files count, or else those of `folder`.
     """
-    lab = inside(os.environ)
-    chosen = profile or ("default" if lab else None)
-    session = botocore.session.Session(profile=chosen)
-    if lab:
-        session.set_config_variable("config_file", f"{folder}/config")
-        session.set_config_variable("credentials_file", f"{folder}/credentials")
-    # For every client of this session, also for those that botocore makes to get at the keys of a role.
-    session.set_config_variable("ignore_configured_endpoint_urls", True)
-    session.set_config_variable("region", region)
+    environ = helper_environment(os.environ)
+    chosen = profile or None
+    if inside(os.environ):
+        chosen = chosen or environ.get("AWS_DEFAULT_PROFILE") or environ.get("AWS_PROFILE") or "default"
+    session = user_session(chosen, region, environ)
+    if inside(os.environ):
+        session.set_config_variable("config_file", environ.get("AWS_CONFIG_FILE") or f"{folder}/config")
+        session.set_config_variable(
+            "credentials_file", environ.get("AWS_SHARED_CREDENTIALS_FILE") or f"{folder}/credentials"
+        )
     with in_one_sentence():
         _check_profile(session, chosen)
         _check_region(session, region)
-        providers: Any = session.get_component("credential_provider")
-        for name in OF_THE_MACHINE:
-            providers.remove(name)
         found = session.get_credentials()
         if found is None:
             raise CredentialsError(
@@ -177,6 +173,11 @@ def _no_keys(error: BotoCoreError, said: str) -> str:
             f"Your profile needs a package that isn't installed beside the lab: {_install('botocore[crt]')}, and "
             "start this program or kernel again."
         )
+    if isinstance(error, exceptions.CredentialRetrievalError) and error.kwargs["provider"] == "Environment":
+        return (
+            "Your profile has `credential_source = Environment`, and there are no keys of yours in the environment (a "
+            "notebook never gets them): give the profile a `source_profile` instead."
+        )
     if isinstance(error, CREDENTIALS):
         return (
             f"Your AWS credentials cannot be used ({said}): look at them with `aws configure list`, in a shell of "
@@ -187,7 +188,7 @@ def _no_keys(error: BotoCoreError, said: str) -> str:
 
 def _sign_in(command: str) -> str:
     """How to sign in again: the lab's own AWS CLI is version 1, which can't."""
-    if program := launchers.find_aws_cli(os.environ):
+    if program := launchers.find_aws_cli(helper_environment(os.environ)):
         return f"sign in again with `{program} {command}`, in a shell of your own"
     return (
         "sign in again, in a shell of your own, with version 2 of the AWS CLI (the lab comes with version 1)"

@@ -241,7 +241,7 @@ def answers_of_dns(region: LocalRegion) -> Callable[[str], str]:
     return look
 
 
-@pytest.mark.ci("cells for real AWS", unless=("aurora_lab/course/real_", "solutions/"))
+@pytest.mark.ci("cells for real AWS", unless=("aurora_lab/course/aws/", "solutions/"))
 @pytest.mark.parametrize("lesson", LESSONS)
 def test_the_cells_of_a_lesson_make_what_they_say_tag_it_and_remove_it(
     lesson: str, aws: RealAws, region: LocalRegion, said: list[str], monkeypatch: pytest.MonkeyPatch
