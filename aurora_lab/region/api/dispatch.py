@@ -7,14 +7,16 @@ import binascii
 import inspect
 import re
 import zlib
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
-from functools import lru_cache
+from functools import cache, lru_cache
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from botocore import xform_name
 
 from aurora_lab.region.api.codec.base import (
+    OFF,
     Codec,
     HttpRequest,
     HttpResponse,
@@ -24,7 +26,6 @@ from aurora_lab.region.api.codec.base import (
     validate,
 )
 from aurora_lab.region.api.errors import AwsError, not_implemented
-from aurora_lab.region.api.known_parameters import OFF, known_parameters, new_parameters
 from aurora_lab.region.api.models import paginators, service_model
 
 if TYPE_CHECKING:
@@ -32,6 +33,8 @@ if TYPE_CHECKING:
 
 Method = Callable[..., dict[str, Any] | None]
 
+KNOWN_PARAMETERS = Path(__file__).with_name("known_parameters.txt")
+"""The parameters that the actions were written for; see `known_parameters.py`."""
 SDK_HEADER = "amz-sdk-invocation-id"
 """AWS's SDKs and its CLI send it with every request."""
 
@@ -70,12 +73,47 @@ def _refuse_newer(
 ) -> None:
     """Refuse parameters that are newer than the actions: from the region's botocore, or from the client's SDK."""
     service = operation.service_model.service_name
-    newer = new_parameters(service, operation.name, operation.input_shape, parameters)
+    newer = _new_parameters(service, operation.name, operation.input_shape, parameters)
     # AWS ignores fields that it doesn't know. An SDK sends none, so what our model lacks is a feature of AWS's.
     if request.header(SDK_HEADER):
         newer += codec.unmodelled(request, operation)
     if newer:
         raise not_implemented(f"The parameter {shown(newer[0])} of {operation.name}")
+
+
+@cache
+def known_parameters(service: str, operation: str) -> frozenset[str] | None:
+    """An operation's parameters, nested ones as `Tags.Key`; None for an operation that the file doesn't list."""
+    # Only the operations in use are kept in memory.
+    with KNOWN_PARAMETERS.open(encoding="ascii") as file:
+        for line in file:
+            if line.startswith(f"{service} {operation}:"):
+                return frozenset(line.partition(":")[2].split())
+    return None
+
+
+def _new_parameters(service: str, operation: str, shape: Any, parameters: Mapping[str, Any]) -> list[str]:
+    """Those of a request's parsed parameters that the pinned botocore doesn't have."""
+    known = known_parameters(service, operation)
+    if known is None or shape is None:
+        return []
+    return [path for path in _requested(shape, parameters, "", ()) if path not in known]
+
+
+def _requested(shape: Any, value: Any, prefix: str, outer: tuple[str, ...]) -> Iterator[str]:
+    if shape.type_name in ("list", "map"):
+        for item in value.values() if shape.type_name == "map" else value:
+            yield from _requested(element_of(shape), item, prefix, outer)
+    elif shape.type_name == "structure" and not shape.is_document_type and shape.name not in outer:
+        for name, item in value.items():
+            if item not in OFF:
+                yield f"{prefix}{name}"
+                yield from _requested(shape.members[name], item, f"{prefix}{name}.", (*outer, shape.name))
+
+
+def element_of(shape: Any) -> Any:
+    """The shape of a list's items, or of a map's values."""
+    return shape.value if shape.type_name == "map" else shape.member
 
 
 def _pages(operation: OperationModel, method: Method) -> Pages | None:

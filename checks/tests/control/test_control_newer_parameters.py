@@ -13,7 +13,7 @@ import pytest
 from botocore.exceptions import ClientError
 
 import aurora_lab
-from aurora_lab.region.api import known_parameters
+from aurora_lab.region.api import dispatch, known_parameters
 from aurora_lab.region.interfaces import PROVIDERS
 from paper import LOGIN
 from served import Served, served_region
@@ -54,7 +54,7 @@ def newer_client(served: Served, service: str, fields: dict[str, Any]) -> Any:
 
 def test_list_is_that_of_the_pinned_botocore() -> None:
     project = tomllib.loads((Path(aurora_lab.__file__).parents[1] / "pyproject.toml").read_text())
-    text = known_parameters.FILE.read_text()
+    text = dispatch.KNOWN_PARAMETERS.read_text()
     listed = text.partition("\n")[0].removeprefix("# botocore ")
     assert f"botocore=={listed}" in project["tool"]["uv"]["constraint-dependencies"]
     assert set(known_parameters.SERVICES) == set(PROVIDERS)
@@ -85,10 +85,8 @@ def test_parameter_of_a_newer_botocore_in_the_region_is_refused(
     new: str,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    listed = known_parameters.known_parameters
-    monkeypatch.setattr(
-        known_parameters, "known_parameters", lambda *names: (listed(*names) or set()) - {new}
-    )
+    listed = dispatch.known_parameters
+    monkeypatch.setattr(dispatch, "known_parameters", lambda *names: (listed(*names) or set()) - {new})
     assert refusal(served, served.boto(service), action, **parameters).startswith(f"The parameter {new} of ")
 
 

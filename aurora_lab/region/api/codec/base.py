@@ -25,6 +25,10 @@ if TYPE_CHECKING:
     from botocore.model import OperationModel, ServiceModel, Shape
 
 
+OFF: tuple[object, ...] = (None, False, 0, "", [], {})
+"""Values with which a client requests nothing."""
+
+
 class Codec(Protocol):
     """The protocol of one service."""
 

@@ -14,6 +14,7 @@ from urllib.parse import parse_qs
 
 from aurora_lab.region.api.codec.base import (
     BITS,
+    OFF,
     WANTED,
     HttpRequest,
     HttpResponse,
@@ -39,7 +40,6 @@ from aurora_lab.region.api.codec.base import (
     write_error,
 )
 from aurora_lab.region.api.errors import AwsError
-from aurora_lab.region.api.known_parameters import OFF
 from aurora_lab.runtime.later import cbor2
 
 if TYPE_CHECKING:
