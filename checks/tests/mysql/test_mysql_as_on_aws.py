@@ -16,6 +16,7 @@ import pymysql
 import pytest
 
 from aurora_lab.cluster.mysql.template import MySqlTemplate
+from aurora_lab.programs.drill.evidence import WATCHER
 from aurora_lab.runtime.mysql.versions import DEFAULT, SERVERS, major
 from mysql_cluster import MASTER, MySqlCluster, mysql_ground
 from waiting import eventually
@@ -292,6 +293,13 @@ def test_the_global_read_lock_is_refused(new: MySqlCluster) -> None:
     for statement in ("FLUSH TABLES WITH READ LOCK", "flush /*!40101 LOCAL */ table with read lock"):
         assert refused(new, statement) == 1045, statement
     assert run(new, "FLUSH TABLES", "FLUSH TABLES acknowledged WITH READ LOCK", "SELECT 1") == [(1,)]
+
+
+def test_the_drill_gets_the_global_read_lock(new: MySqlCluster) -> None:
+    run(new, f"CREATE USER {WATCHER} IDENTIFIED BY 'of-the-drill-7'", f"GRANT RELOAD ON *.* TO {WATCHER}")
+    login = {"user": WATCHER, "password": "of-the-drill-7", "database": None}
+    assert new.ask(new.one, "FLUSH TABLES WITH READ LOCK", **login) == []
+    run(new, f"DROP USER {WATCHER}")
 
 
 def test_a_session_sets_its_binlog_format(new: MySqlCluster) -> None:
