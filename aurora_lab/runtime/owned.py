@@ -94,8 +94,13 @@ def popen(command: Sequence[str], **options: Any) -> subprocess.Popen[Any]:
 def _signals_deferred() -> Iterator[None]:
     """Run Python's handlers of terminating signals after the block. Blocking them would be inherited by children."""
     received: list[int] = []
+
+    def deliver() -> None:
+        for number in received:
+            signal.raise_signal(number)
+
     with ExitStack() as stack:
-        stack.callback(lambda: [signal.raise_signal(number) for number in received])
+        stack.callback(deliver)
         if threading.current_thread() is threading.main_thread():  # no other thread runs handlers
             for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
                 if callable(handler := signal.getsignal(number)):
