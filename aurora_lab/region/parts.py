@@ -25,6 +25,7 @@ from aurora_lab.region.reader_scaling.keeper import ReaderScaling
 from aurora_lab.region.security_groups.rules import SecurityGroups
 from aurora_lab.region.server_logs.actions import ServerLogs
 from aurora_lab.region.state.part import Part
+from aurora_lab.region.strict_mode import StrictModeNotices
 
 PARTS: Sequence[type[Part]] = (
     Links,
@@ -45,4 +46,5 @@ PARTS: Sequence[type[Part]] = (
     Branches,
     Notifications,
     Alarms,
+    StrictModeNotices,
 )
