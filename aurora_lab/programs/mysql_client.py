@@ -16,6 +16,7 @@ from pathlib import Path
 
 from aurora_lab.programs.by_address import by_address
 from aurora_lab.programs.names import found_by_name
+from aurora_lab.programs.redirects import endpoint_redirects, redirected
 from aurora_lab.region.home import Home, default_home
 from aurora_lab.region.outside import client
 from aurora_lab.region.outside.client import endpoint_addresses
@@ -31,11 +32,12 @@ def run(home: Home, program: str, arguments: Sequence[str], environment: Mapping
     """Run `mysql` or `mysqldump`, and return its exit code. Raises RuntimeUnavailableError if this machine has none."""
     if NO_DOTFILES in environment and not any(word.startswith(OPTION_FILES) for word in arguments):
         arguments = ["--no-defaults", *arguments]
-    command = [_path(home, program, environment), *arguments]
     try:
         addresses = endpoint_addresses(home)
+        arguments = redirected(arguments, endpoint_redirects(home), environment)
     except client.RegionError:
         addresses = {}
+    command = [_path(home, program, environment), *arguments]
     if not any(name in word for name in addresses for word in arguments):
         return subprocess.run(command, env=dict(environment), check=False).returncode
     with found_by_name(addresses, environment) as way:

@@ -99,7 +99,11 @@ class LabApi:
                 "clock": lambda: {"scale": region.clock.scale, "pid": os.getpid()},
                 # Guests may not look into the home.
                 region.home.ca_file.name: region.home.ca_file.read_bytes,
-                "names": lambda: {"names": region.router.addresses(), "doors": region.router.doors()},
+                "names": lambda: {
+                    "names": region.router.addresses(),
+                    "doors": region.router.doors(),
+                    "redirects": region.router.redirects(),
+                },
                 "live": self._live.look,
                 "events": self._region.store.events,
                 "problems": lambda: {"problems": problems(region)},
