@@ -20,12 +20,19 @@ from released import home_marks, opened, releases_with
 
 pytestmark = home_marks()
 COUNT = "SELECT COUNT(*) FROM item"
+DEFAULTS = {"361d4cf6": ("8.4.2", 0, 1), "0f7fcccb": ("8.4.7", 1, 0)}
+"""What each release gave a new cluster: Aurora's version, required TLS, and strict SQL mode."""
 
 
 @pytest.fixture(scope="module", params=releases_with("mysql"))
-def region(request: pytest.FixtureRequest) -> Iterator[LocalRegion]:
+def release(request: pytest.FixtureRequest) -> str:
+    return str(request.param)
+
+
+@pytest.fixture(scope="module")
+def region(release: str) -> Iterator[LocalRegion]:
     mysql_runtime()
-    with opened(request.param) as found:
+    with opened(release) as found:
         yield found
 
 
@@ -49,24 +56,24 @@ def ask(region: LocalRegion, name: str, statement: str, endpoint: str = "Endpoin
     return []
 
 
-def check_todays_system(region: LocalRegion, name: str, endpoint: str = "Endpoint") -> None:
+def check_todays_system(region: LocalRegion, release: str, name: str, endpoint: str = "Endpoint") -> None:
     """It has today's rights and procedures, and the defaults that it was made with."""
     eventually(lambda: ask(region, name, "CALL mysql.rds_show_configuration", endpoint), "it has procedures")
     assert "SET_ANY_DEFINER" in str(ask(region, name, "SHOW GRANTS", endpoint))
     kept = "SELECT @@aurora_version, @@require_secure_transport, @@sql_mode LIKE '%STRICT_TRANS_TABLES%'"
-    assert ask(region, name, kept, endpoint) == [("8.4.2", 0, 1)]
+    assert ask(region, name, kept, endpoint) == [DEFAULTS[release]]
 
 
-def test_a_cluster_goes_on_with_its_reader(region: LocalRegion) -> None:
+def test_a_cluster_goes_on_with_its_reader(region: LocalRegion, release: str) -> None:
     for endpoint in ("Endpoint", "ReaderEndpoint"):
         eventually(lambda: ask(region, "menu", COUNT, endpoint) == [(900,)], f"{endpoint} has all rows")  # noqa: B023
-        check_todays_system(region, "menu", endpoint)
+        check_todays_system(region, release, "menu", endpoint)
     ask(region, "menu", "INSERT INTO item VALUES (2000, 'new')")
     eventually(lambda: ask(region, "menu", COUNT, "ReaderEndpoint") == [(901,)], "the reader follows")
     ask(region, "menu", "DELETE FROM item WHERE id = 2000")
 
 
-def test_a_snapshot_is_restored_as_it_was(region: LocalRegion) -> None:
+def test_a_snapshot_is_restored_as_it_was(region: LocalRegion, release: str) -> None:
     name = unique("menu")
     region.rds.restore_db_cluster_from_snapshot(
         DBClusterIdentifier=name, SnapshotIdentifier="menu-before", Engine="aurora-mysql"
@@ -80,10 +87,10 @@ def test_a_snapshot_is_restored_as_it_was(region: LocalRegion) -> None:
     )
     region.wait_available(name, 120)
     assert ask(region, name, COUNT) == [(1000,)]
-    check_todays_system(region, name)
+    check_todays_system(region, release, name)
 
 
-def test_a_cluster_is_set_back_in_its_window(region: LocalRegion) -> None:
+def test_a_cluster_is_set_back_in_its_window(region: LocalRegion, release: str) -> None:
     eventually(lambda: ask(region, "menu", COUNT) == [(900,)], "the writer answers")
     # The stored backup has no base that is on this machine: the region makes one when it has started.
     index = (
@@ -103,7 +110,7 @@ def test_a_cluster_is_set_back_in_its_window(region: LocalRegion) -> None:
     region.wait_available("menu", 120)
     for endpoint in ("Endpoint", "ReaderEndpoint"):
         eventually(lambda: ask(region, "menu", COUNT, endpoint) == [(900,)], f"{endpoint} has all rows")  # noqa: B023
-        check_todays_system(region, "menu", endpoint)
+        check_todays_system(region, release, "menu", endpoint)
 
 
 def test_an_aurora_dsql_cluster_answers(region: LocalRegion) -> None:

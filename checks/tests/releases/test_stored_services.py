@@ -11,11 +11,18 @@ from local_region import DEADLINE, LocalRegion, eventually
 from released import home_marks, opened, releases_with
 
 pytestmark = home_marks()
+WITHOUT_STORED_SECRETS = ("e6aeac2", "361d4cf6")
+"""These releases forgot a user's own secrets when the region stopped."""
 
 
 @pytest.fixture(scope="module", params=releases_with("services"))
-def region(request: pytest.FixtureRequest) -> Iterator[LocalRegion]:
-    with opened(request.param) as found:
+def release(request: pytest.FixtureRequest) -> str:
+    return str(request.param)
+
+
+@pytest.fixture(scope="module")
+def region(release: str) -> Iterator[LocalRegion]:
+    with opened(release) as found:
         yield found
 
 
@@ -60,12 +67,12 @@ def test_a_queue_still_hears_of_the_cluster(region: LocalRegion) -> None:
     )
 
 
-def test_the_proxy_opens_with_its_secret(region: LocalRegion) -> None:
-    """Secrets Manager has forgotten a secret of one's own, as it does at every end of a region."""
+def test_the_proxy_opens_with_its_secret(region: LocalRegion, release: str) -> None:
     (proxy,) = region.rds.describe_db_proxies(DBProxyName="door")["DBProxies"]
-    text = json.dumps({"username": "teacher", "password": "correct-horse-9"})
-    secret = region.boto("secretsmanager").create_secret(Name="till", SecretString=text)["ARN"]
-    region.rds.modify_db_proxy(DBProxyName="door", Auth=[{"SecretArn": secret, "IAMAuth": "DISABLED"}])
+    if release in WITHOUT_STORED_SECRETS:
+        text = json.dumps({"username": "teacher", "password": "correct-horse-9"})
+        secret = region.boto("secretsmanager").create_secret(Name="till", SecretString=text)["ARN"]
+        region.rds.modify_db_proxy(DBProxyName="door", Auth=[{"SecretArn": secret, "IAMAuth": "DISABLED"}])
     eventually(lambda: not region.refusal(proxy["Endpoint"]), "the proxy leads to the cluster")
     assert region.ask(proxy["Endpoint"], "SELECT count(*) FROM item", dbname="shop") == [(900,)]
 
