@@ -6,6 +6,7 @@ compared unless a cell asks for it with `# NBVAL_CHECK_OUTPUT`: host names, port
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import ExitStack, suppress
@@ -26,17 +27,21 @@ from nbval.plugin import (  # type: ignore[import-untyped]
 )
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.exercises import Lesson, load_lesson
 from aurora_lab.course.grading.fresh_region import fresh_region
 from aurora_lab.course.grading.keys import HAS_RESULT, ITEM_PLACES
+from aurora_lab.course.grading.pending import Waiter
 from aurora_lab.course.grading.restore import lesson_of, night_of
 from aurora_lab.course.lab import RAISE_VARIABLE, CheckFailedError
 from aurora_lab.course.notebooks import NotebookError
 from aurora_lab.course.places import CourseError, find_places
+from aurora_lab.course.progress import LessonRecord
+from aurora_lab.course.region_view import RegionView
 from aurora_lab.region.outside.client import RegionError
 from aurora_lab.region.state.clock import DEFAULT_SCALE
-from aurora_lab.runtime.environment import using
+from aurora_lab.runtime.environment import isolated, using
 
+ONLY_A_CHECK = re.compile(r"""\s*lab\.check\(["'](\d\d\.\d+)["']\)\s*""")
 OUTPUT_SECONDS = 60
 """How long a cell's outputs may take after its reply. nbval's five seconds are too few on a busy machine."""
 
@@ -84,20 +89,31 @@ class LessonFile(IPyNbFile):  # type: ignore[misc]
         # nbval's kernel inherits this process's environment.
         with using({**region.environment(), RAISE_VARIABLE: "raise"}):
             super().setup()
+        self._home, self.waiter = region.home, Waiter(RegionView.of(region.home))
         self._prepare_region()
 
     def teardown(self) -> None:
         with self._region:
             super().teardown()
 
+    def passes_after_waiting(self, exercise: str) -> bool:
+        """Whether a failed check passes once the operations that are under way have ended."""
+        if self._lesson is None or exercise not in self._lesson.exercises:
+            return False
+        evidence = LessonRecord(self._home, self._lesson.id).entry(exercise).get("evidence", {})
+        with isolated():
+            return self.waiter.judge(self._lesson[exercise], evidence).passed
+
     def _prepare_region(self) -> None:
         """Run the cell that makes what the lesson starts from, if it has one."""
+        self._lesson: Lesson | None = None
         with suppress(CourseError):  # the check's own cell says what is wrong
-            if source := load_lesson(find_places().check_file(lesson_of(self.nb, self.path.name))).begin:
-                cell = notebooks.code(source, "begin")
-                IPyNbCell.from_parent(
-                    self, name="begin", cell_num=-1, cell=cell, options=defaultdict(bool)
-                ).runtest()
+            self._lesson = load_lesson(find_places().check_file(lesson_of(self.nb, self.path.name)))
+        if self._lesson and self._lesson.begin:
+            cell = notebooks.code(self._lesson.begin, "begin")
+            IPyNbCell.from_parent(
+                self, name="begin", cell_num=-1, cell=cell, options=defaultdict(bool)
+            ).runtest()
 
 
 class LessonCell(IPyNbCell):  # type: ignore[misc]
@@ -114,6 +130,15 @@ class LessonCell(IPyNbCell):  # type: ignore[misc]
 
     def run_once(self) -> BaseException | None:
         """Run the cell, and return why it failed or was skipped."""
+        error = self._attempt()
+        # A learner pauses between cells, and runs a check again. Without that, an answer would need a waiter.
+        if check := ONLY_A_CHECK.fullmatch(self.cell.source):
+            if error and self.parent.passes_after_waiting(check[1]):
+                error = self._attempt()
+            self.parent.waiter.wait_until_idle()
+        return error
+
+    def _attempt(self) -> BaseException | None:
         self.output_timeout = OUTPUT_SECONDS
         try:
             super().runtest()

@@ -44,7 +44,8 @@ def test_only_the_wrong_exercises_fail_with_their_feedback(tmp_path: Path) -> No
     notebook = notebooks.read(SOLVED)
     wrong = {"answer-00-1": 'version = "9.6"', "answer-00-5": 'who = "nobody"', "answer-00-6": ""}
     for cell in notebook.cells:
-        cell.source = wrong.get(cell.id, cell.source)
+        # 00.3 is right without its waiter, too.
+        cell.source = re.sub(r"rds\.get_waiter.*", "", wrong.get(cell.id, cell.source))
     (tmp_path / "Home.md").write_text("mine")
     outcomes, output = run_pytest(tmp_path, "--nbval-lax", save(notebook, tmp_path / "ann.ipynb"))
     ids = [cell.id for cell in notebook.cells if cell.cell_type == "code"]
