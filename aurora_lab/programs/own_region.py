@@ -22,6 +22,7 @@ from filelock import FileLock
 from aurora_lab.endpoints.certificates import make_spare
 from aurora_lab.region.home import DEFAULT_REGION, DUMMY_KEY, DUMMY_SECRET, MEMORY, Home, RegionInfo
 from aurora_lab.region.outside import client
+from aurora_lab.region.outside.servers import kill_orphans
 from aurora_lab.region.outside.sweeping import sweep
 from aurora_lab.runtime import owned
 from aurora_lab.runtime.building import own_folder
@@ -39,6 +40,7 @@ def new_home(name: str, *, memory: bool) -> Home:
 def remove_home(home: Home) -> None:
     """Remove what `new_home` has made."""
     owned.end_programs(home.folder.parent)  # a region that was still starting
+    kill_orphans(home.data)  # the servers of a region that has crashed
     shutil.rmtree(home.data, ignore_errors=True)
     shutil.rmtree(home.folder.parent, ignore_errors=True)
 
