@@ -25,8 +25,7 @@
 # A school keeps its grades in MySQL, on a server under the stairs. Today you'll move them to **Aurora MySQL**. The SQL
 # and the drivers stay the same. What changes is everything you used to do as root.
 #
-# The first cell downloads MySQL (60 MB) if the lab doesn't have it yet. **This lesson needs Linux**; WSL and the lab's
-# container will do, but macOS won't.
+# The first cell downloads MySQL (60 MB) if the lab doesn't have it yet.
 
 # %% [markdown] tags=["instructor"]
 # | exercise | 18.1 | 18.2 | 18.3 (extra) | 18.4 | 18.5 | 18.6 | 18.7 (extra) |
@@ -34,7 +33,7 @@
 # | minutes | 6 | 5 | 8 | 4 | 5 | 3 | 5 |
 #
 # Each machine downloads MySQL once. If a whole class would do that at the same time, have them run the first cell the
-# day before. On macOS, the lab can't tell MySQL's endpoints apart by name.
+# day before. On a Mac without Xcode's command line tools, the first cluster also downloads a C compiler.
 
 # %%
 import os
