@@ -3,7 +3,7 @@ from collections import Counter
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..looks import mapping, number
+from ..looks import as_number, mapping, number
 from .looks import CONFLICT, CUSTOMERS, crowd, last_rush, rows
 
 _RUSH = "happy, tries = rush(sale)\n"
@@ -137,7 +137,7 @@ def check_rush(region: RegionView, evidence: Evidence) -> Passed:
             f"{seen} But one sale had a typo in its SQL, and nobody saw the error.",
             "`sell` tries again after `OC000`. Any other error is passed on.",
         )
-    often = _rehearsed(region, int(trial.get("sales", 0)))
+    often = _rehearsed(region, int(as_number(trial.get("sales", 0), 'trial["sales"]')))
     vain = sum(item.outcome == CONFLICT for item in rush)
     return Passed(f"{seen} {vain} tries ended in `OC000`, and no customer noticed. {often}".rstrip())
 

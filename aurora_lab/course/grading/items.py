@@ -14,6 +14,7 @@ from aurora_lab.course.checker import CHECK_BROKE, REGION_GONE, Verdict
 from aurora_lab.course.exercises import Exercise, Wrong
 from aurora_lab.course.grading.kernel import one_line
 from aurora_lab.course.grading.keys import REPORT
+from aurora_lab.course.grading.lessons import extras_of
 from aurora_lab.course.grading.restore import Block, CodeCell
 
 CELL_FAILED, WRONG_PASSED, UNREADABLE = "cell-failed", "wrong-answer-passed", "not-a-notebook"
@@ -175,12 +176,12 @@ class ExerciseItem(_Item):
         if (notebook.unsolved or notebook.given_failed) and self.follows and may_earn and not verdict.passed:
             if notebook.start_solved(self.block):
                 verdict, failures = self._try()
-            elif notebook.unsolved:
+            elif self._may_need(notebook.unsolved):
                 verdict = _following(verdict, notebook.unsolved)
         error = "" if verdict.passed else self._grader_error(verdict, may_earn=may_earn)
         untouched = not (verdict.passed or self.answered or error)
-        if not verdict.passed:
-            notebook.unsolved = notebook.unsolved or exercise.id
+        if not (verdict.passed or self._may_need(notebook.unsolved)):
+            notebook.unsolved = exercise.id
         if untouched:
             verdict, failures = Verdict(exercise.id, False, NO_ANSWER, NOT_ANSWERED), []
         elif verdict.passed and self.filled_in:
@@ -201,6 +202,11 @@ class ExerciseItem(_Item):
             raise NotGradedError(error)
         if not verdict.passed:
             raise ExerciseFailedError(verdict, failures)
+
+    def _may_need(self, earlier: str) -> bool:
+        """Whether it may depend on this exercise, if that is one: no core exercise depends on an extra."""
+        extras = extras_of(self.exercise.lesson)
+        return bool(earlier) and (self.exercise.id in extras or earlier not in extras)
 
     def _grader_error(self, verdict: Verdict, *, may_earn: bool) -> str:
         """Why a failed verdict is no grade; empty if it is one."""

@@ -27,7 +27,7 @@ from aurora_lab.course.submissions.counting import (
 )
 from aurora_lab.course.submissions.gradebook import Wishes, as_points, write_gradebook, write_grades
 from aurora_lab.course.submissions.kept import is_same_file
-from aurora_lab.course.submissions.people import Learner, Learners, Person, Roster
+from aurora_lab.course.submissions.people import Learner, Learners, Person, Roster, plain
 from aurora_lab.course.submissions.teams import Teams
 
 
@@ -102,6 +102,12 @@ def _name_strangers(learners: Learners, roster: Roster, said: Said) -> None:
         said.faults.append(f"Nobody who handed something in is in the roster: {_names(strangers)}.")
     elif len(strangers) > len(twins):
         said.notes.append(f"Not in the roster: {_names([each for each in strangers if each not in twins])}.")
+    for learner in strangers:
+        # Half a name is too little to give points for.
+        names = map(roster.name_of, roster.people())
+        similar = [name for name in names if plain(learner.name) in map(plain, name.split())]
+        if len(similar) == 1:
+            said.notes.append(f"If {learner.name} is {similar[0]}, give the folder that name.")
 
 
 def _names(learners: Sequence[Learner]) -> str:

@@ -95,6 +95,14 @@ def test_merged_files_are_named(taught: GradedClass) -> None:
     assert "2 files of lesson 00 count as attempts of one learner, ann: " in output
 
 
+def test_folder_with_a_first_name_gets_a_suggestion_and_no_points(taught: GradedClass) -> None:
+    for name in ("Ann Smith/00.ipynb", "late/kim/00.ipynb"):
+        taught.hand_in(name, 3)
+    book, output = taught.book("Name\nAnn Smith\nKim Park\n")
+    assert [row[1] for row in book[1:]] == ["3", ""]
+    assert "If kim is Kim Park, give the folder that name." in output
+
+
 def test_learners_that_an_earlier_release_merged_are_separated(taught: GradedClass) -> None:
     for name, solved in (("ann/00.ipynb", 1), ("late/kim/00.ipynb", 2), ("late/lee/00.ipynb", 3)):
         taught.hand_in(name, solved)

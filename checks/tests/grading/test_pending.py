@@ -16,6 +16,8 @@ from aurora_lab.course.grading import pending
 from aurora_lab.course.grading.grade import Options
 from aurora_lab.course.grading.many import grade_class
 from aurora_lab.course.grading.pending import GRACE_SECONDS, STALL_SECONDS, Waiter
+from aurora_lab.course.places import find_places
+from aurora_lab.course.source import only_solution
 from aurora_lab.runtime import patience
 from graded_class import answered
 
@@ -83,6 +85,26 @@ def test_stalled_operation_is_waited_for_once(monkeypatch: pytest.MonkeyPatch) -
     waiter.wait_until_idle()
     assert (verdict.passed, waiter.timed_out) == (False, True)
     assert region.now == pytest.approx(STALL_SECONDS, abs=1)
+
+
+@pytest.mark.ci(
+    "lesson 05 without its extra and its last waiter", unless="aurora_lab/course/grading/pending.py"
+)
+@pytest.mark.timeout(900)
+def test_skipped_extra_is_not_blamed_and_a_deletion_is_waited_for(tmp_path: Path) -> None:
+    cells = notebooks.read(find_places().source("05").with_suffix(".ipynb")).cells
+    marked = [(notebooks.mark(cell), only_solution(cell.source)) for cell in cells]
+    answers = {mark["exercise"]: source for mark, source in marked if mark.get("role") == "answer"}
+    del answers["05.7"]
+    answers["05.8"] = answers["05.8"].replace("insert into", "-- insert into")
+    answers["05.10"] = """rds.delete_db_instance(DBInstanceIdentifier="library-2")
+rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier="library-2")
+rds.delete_db_cluster(DBClusterIdentifier="library", SkipFinalSnapshot=True)"""
+    path = answered(tmp_path / "ann", "05", answers)
+    (graded,) = grade_class([path], Options(runtime="embedded", solutions=False), 1)
+    failed = {item.exercise: item.explanation for item in graded.results if not item.passed}
+    assert list(failed) == ["05.7", "05.8"], graded
+    assert "follows from" not in failed["05.8"]
 
 
 CREATE = """rds.create_db_cluster(DBClusterIdentifier="first", Engine="aurora-postgresql",
