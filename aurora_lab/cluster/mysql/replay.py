@@ -125,6 +125,7 @@ def _replay(servers: MySqlServers, data: Path, runs: Sequence[Run]) -> None:
         data=data,
     )
     settings["event-scheduler"] = "DISABLED"  # what events did is in the log
+    settings["innodb-strict-mode"] = "OFF"  # the writer may have had that, and has accepted every statement
     with servers.taking_over(data) as more:
         spec = ServerSpec("replay", servers.layout.folder, data, free_server_port(), {**settings, **more})
         server = servers.runtime.start(spec)

@@ -21,6 +21,7 @@ from aurora_lab.cluster.archive import MOST_BASES, BackupError
 from aurora_lab.cluster.mysql import binlog, template
 from aurora_lab.cluster.mysql.plane import move_to_innodb, transactions
 from aurora_lab.cluster.types import InstanceSpec, NotReachableError, ParameterError, Source
+from aurora_lab.runtime.mysql.versions import LENIENT
 from mysql_cluster import DATABASE, MASTER, MySqlCluster
 from small_cluster import Ground
 from waiting import eventually
@@ -433,3 +434,7 @@ def test_log_that_ends_in_the_middle_of_an_event_is_read_to_there(
 )
 def test_transactions_are_counted(executed: str, count: int) -> None:
     assert transactions(executed) == count
+
+
+def test_a_new_volume_needs_no_notice_about_strict_mode(shared: MySqlCluster) -> None:
+    assert (shared.plane.layout.volume / LENIENT).exists()

@@ -176,3 +176,4 @@ def test_the_default_of_earlier_releases_gets_todays_version(region: LocalRegion
     name = cluster(region, EARLIER)
     begin(region, name)
     assert (version_after(region, name), ask(region, name, READ)) == (DEFAULT, BEFORE)
+    assert "the new version isn't strict" in str(events(region, name))

@@ -1,0 +1,17 @@
+from __future__ import annotations
+
+import pytest
+from stand_in_region import Run
+
+from aurora_lab.region.home import Home
+from aurora_lab.region.outside.notices import add_notice
+
+
+@pytest.mark.usefixtures("region")
+def test_start_prints_the_notices_of_all_regions_once(run: Run, home: Home) -> None:
+    other = home.of_region("eu-west-1")
+    other.folder.mkdir(parents=True)
+    add_notice(home, "Set sql_mode here.")
+    add_notice(other, "Set sql_mode there.")
+    assert "\nSet sql_mode here.\nSet sql_mode there.\n" in run("start").stdout
+    assert "sql_mode" not in run("start").stdout
