@@ -6,6 +6,8 @@ The lab's first release with Aurora MySQL had MySQL's own default. Since then, e
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 from aurora_lab.cluster.layout import Layout
 from aurora_lab.region.engines.known import engine_of
 from aurora_lab.region.engines.mysql import AuroraMySql
@@ -28,22 +30,27 @@ ADVICE = (
 
 class StrictModeNotices(Part):
     def open(self) -> None:
-        region = self.region
-        for name, cluster in region.store.view(CLUSTER).items():
-            if not isinstance(engine_of(cluster), AuroraMySql) or cluster["EngineVersion"] == EARLIER:
-                continue
-            layout = Layout(
-                region.runtime, region.home.data / "clusters" / cluster["DbClusterResourceId"].lower()
+        for cluster in self.region.store.view(CLUSTER).values():
+            if isinstance(engine_of(cluster), AuroraMySql) and cluster["EngineVersion"] != EARLIER:
+                with suppress(
+                    OSError
+                ):  # a full disk must not keep the region from opening: the next start tells
+                    self._notify_once(cluster)
+
+    def _notify_once(self, cluster: Cluster) -> None:
+        region, name = self.region, cluster["DBClusterIdentifier"]
+        layout = Layout(
+            region.runtime, region.home.data / "clusters" / cluster["DbClusterResourceId"].lower()
+        )
+        if (layout.volume / LENIENT).exists() or (birth := layout.birth()) is None:
+            return
+        if not made_lenient(birth.template) and not sets_sql_mode(region, cluster):
+            message = (
+                f"The DB cluster {name} isn't strict, unlike in earlier releases of aurora-lab: {ADVICE}"
             )
-            if (layout.volume / LENIENT).exists() or (birth := layout.birth()) is None:
-                continue
-            if not made_lenient(birth.template) and not sets_sql_mode(region, cluster):
-                message = (
-                    f"The DB cluster {name} isn't strict, unlike in earlier releases of aurora-lab: {ADVICE}"
-                )
-                region.add_event("db-cluster", name, ["notification"], message)
-                add_notice(region.home, message)
-            (layout.volume / LENIENT).touch()
+            add_notice(region.home, message)
+            region.add_event("db-cluster", name, ["notification"], message)
+        (layout.volume / LENIENT).touch()
 
 
 def sets_sql_mode(region: RegionState, cluster: Cluster) -> bool:
