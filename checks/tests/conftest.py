@@ -114,7 +114,7 @@ def pytest_collection_modifyitems(
     yield
     share, and_share = config.getoption("--share"), config.getoption("--and-share")
     # Of a share's failed tests, all are in that share; dealt anew, they would be in another one.
-    if config.getoption("lf"):
+    if config.getoption("lf", default=False):
         share, and_share = None, and_share and "1/1"
     try:
         left_out.leave_out(config, items, and_share)
