@@ -52,7 +52,7 @@ def before_cell(source: str, variables: dict) -> None:
     ("jupyter", "vs_code", "source", "key"),
     [
         ("lesson.ipynb", "", "!aws rds unsaved-answer", DUMMY_KEY),
-        ("from/the/root/lesson.ipynb", "", "!aws rds unsaved-answer", DUMMY_KEY),
+        ("relative/to/server/lesson.ipynb", "", "!aws rds unsaved-answer", DUMMY_KEY),
         ("", "lesson.ipynb", "!aws rds unsaved-answer", DUMMY_KEY),
         ("renamed-since.ipynb", "", LESSONS_CELL, DUMMY_KEY),
         ("", "", LESSONS_CELL, DUMMY_KEY),
