@@ -441,6 +441,10 @@ def start_instance(worker: ClusterWorker, cluster: Cluster, instance: Instance, 
             item["_lab"]["booted_at"] = booted_at
             item["_lab"]["booted_groups"] = booted_groups
             item["_lab"]["booted_range"] = cluster.get("ServerlessV2ScalingConfiguration")
+            # Together with the status: whoever waits for `available` must not find `pending-reboot` any more.
+            item["_lab"]["cluster_group_status"] = "in-sync"
+            for group in item["DBParameterGroups"]:
+                group["ParameterApplyStatus"] = "in-sync"
         if not was_running:
             item["_lab"].update({"waiting_for_restart": False, "parameters_failed": False})
 

@@ -9,6 +9,7 @@ import pytest
 from mysql_paper import with_writer
 
 from aurora_lab.region.api.errors import AwsError
+from aurora_lab.region.clusters import steps
 from paper import PaperRegion
 from waiting import eventually
 
@@ -94,3 +95,18 @@ def test_the_binary_log_counts_until_the_reboot_that_turns_it_off(region: PaperR
     reboot(region)
     backtrack(region)
     assert len(moments) == 1
+
+
+def test_a_rebooted_writer_is_in_sync_as_soon_as_it_is_available(
+    region: PaperRegion, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def status() -> str:
+        return str(region.described("shop")["DBClusterMembers"][0]["DBClusterParameterGroupStatus"])
+
+    region.rds("CreateDBClusterParameterGroup", **GROUP, **FAMILY)
+    shop(region, **GROUP)
+    set_binlog(region, "ROW")
+    eventually(lambda: status() == "pending-reboot", "the change waits for a reboot")
+    monkeypatch.setattr(steps, "_parameters", lambda *_: False)  # the step that follows is slow
+    reboot(region)
+    assert status() == "in-sync"
