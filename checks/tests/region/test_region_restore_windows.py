@@ -42,7 +42,7 @@ def stop(region: LocalRegion, name: str) -> None:
 def test_a_stopped_instance_is_restored_with_its_last_commit(embedded_region: LocalRegion) -> None:
     region = embedded_region
     name = make(region, BackupRetentionPeriod=7)
-    region.eventually_ask(host(region, name), "CREATE TABLE kept AS SELECT 1 AS n")
+    region.ask(host(region, name), "CREATE TABLE kept AS SELECT 1 AS n")
     committed = datetime.now(UTC)
     stop(region, name)
     assert window(region, name)["LatestTime"] >= committed
@@ -52,12 +52,12 @@ def test_a_stopped_instance_is_restored_with_its_last_commit(embedded_region: Lo
 def test_a_promoted_replica_has_a_backup_of_its_own(embedded_region: LocalRegion) -> None:
     region = embedded_region
     source = make(region, BackupRetentionPeriod=7)
-    region.eventually_ask(host(region, source), "CREATE TABLE kept AS SELECT 1 AS n")
+    region.ask(host(region, source), "CREATE TABLE kept AS SELECT 1 AS n")
     name = replicate(region, source)
     region.rds.promote_read_replica(DBInstanceIdentifier=name, BackupRetentionPeriod=7)
     eventually(lambda: "LatestRestorableTime" in shown(region, name), "it has a backup")
     available(region, name)
-    region.eventually_ask(host(region, name), "INSERT INTO kept VALUES (2)")
+    region.eventually_ask(host(region, name), "INSERT INTO kept VALUES (2) RETURNING n")
     stop(region, name)
     assert restored(region, name, UseLatestRestorableTime=True) == [1, 2]
 
@@ -67,7 +67,7 @@ def test_a_load_that_fills_the_backup_is_reported(embedded_region: LocalRegion) 
     region = embedded_region
     name = make(region, BackupRetentionPeriod=7)
     address = host(region, name)
-    region.eventually_ask(address, "CREATE TABLE kept AS SELECT 1 AS n")
+    region.ask(address, "CREATE TABLE kept AS SELECT 1 AS n")
     first = window(region, name)["EarliestTime"]
     region.ask(
         address,
