@@ -272,7 +272,9 @@ def _free_bytes(folder: Path) -> int:
 
 
 def _log_to(home: Home) -> None:
-    handler = logging.handlers.RotatingFileHandler(home.log, maxBytes=LOG_BYTES, backupCount=LOG_FILES)
+    handler = logging.handlers.RotatingFileHandler(
+        home.log, maxBytes=LOG_BYTES, backupCount=LOG_FILES, encoding="utf-8"
+    )
     logging.basicConfig(
         handlers=[handler],
         level=logging.INFO,

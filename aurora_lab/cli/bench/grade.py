@@ -160,7 +160,7 @@ def nbgrader(folder: Path, environment: Mapping[str, str], count: int) -> Figure
     for number in range(count):
         submitted = folder / "submitted" / f"learner{number:02}" / "lesson"
         submitted.mkdir(parents=True)
-        (submitted / _solved().name).write_text(notebooks.dumps(released))
+        (submitted / _solved().name).write_text(notebooks.dumps(released), encoding="utf-8")
     with _Watch() as watch:
         _run([*command, "autograde", "lesson"], folder, inside)
     _run([*command, "export"], folder, inside)
@@ -191,7 +191,7 @@ def otter(folder: Path, environment: Mapping[str, str], count: int) -> Figure:
             _run(call, folder, inside)
     for number in range(count):
         out = folder / f"out{number}"
-        found: dict[str, Any] = json.loads((out / "results.json").read_text())
+        found: dict[str, Any] = json.loads((out / "results.json").read_text(encoding="utf-8"))
         scores.append(sum(item["score"] for item in found["tests"] if "score" in item))
     return Figure("otter run", watch.seconds / count, sum(scores) / count, watch.cpu / count, WITH_OTTER)
 
@@ -207,7 +207,7 @@ def _for_otter(folder: Path) -> tuple[Path, Path]:
             cell.source = f'grader.check("{names[mark["exercise"]]}")'
     made.cells.insert(0, notebooks.code("import otter\ngrader = otter.Notebook()", "otter"))
     submission = folder / "submission.ipynb"
-    submission.write_text(notebooks.dumps(made))
+    submission.write_text(notebooks.dumps(made), encoding="utf-8")
     archive = folder / "autograder.zip"
     config = {"lang": "python", "show_stdout": True}
     with zipfile.ZipFile(archive, "w") as file:
@@ -217,7 +217,9 @@ def _for_otter(folder: Path) -> tuple[Path, Path]:
             test = {"name": name, "points": 1, "suites": [{"type": "doctest", "cases": [case]}]}
             file.writestr(f"tests/{name}.py", f"OK_FORMAT = True\n\ntest = {test!r}\n")
             (folder / "tests").mkdir(exist_ok=True)
-            (folder / "tests" / f"{name}.py").write_text(f"OK_FORMAT = True\n\ntest = {test!r}\n")
+            (folder / "tests" / f"{name}.py").write_text(
+                f"OK_FORMAT = True\n\ntest = {test!r}\n", encoding="utf-8"
+            )
     return submission, archive
 
 

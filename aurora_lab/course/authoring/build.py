@@ -243,7 +243,7 @@ def build(places: Places, number: str, *, check: bool, keep: bool = False) -> li
             for path, text in wanted.items()
             if not path.exists() or _comparable(path, executed=path == solved_target) != text
         ]
-    target.write_text(notebooks.dumps(learners))
+    target.write_text(notebooks.dumps(learners), encoding="utf-8")
     if not (keep and keep_outputs(solved, solved_target)):
         with fresh_region() as region:
             begin(lesson, Runner(region.workspace, region.environment(), lesson.id, say))
@@ -252,12 +252,12 @@ def build(places: Places, number: str, *, check: bool, keep: bool = False) -> li
         if failed := unsolved(solved):
             return failed
     solved.metadata["language_info"] = {"name": "python"}
-    solved_target.write_text(notebooks.dumps(solved))
+    solved_target.write_text(notebooks.dumps(solved), encoding="utf-8")
     return []
 
 
 def _comparable(path: Path, *, executed: bool) -> str:
-    return without_outputs(path.read_text()) if executed else path.read_text()
+    return without_outputs(path.read_text(encoding="utf-8")) if executed else path.read_text(encoding="utf-8")
 
 
 # A lesson in Google Colab: the link that opens it there, and the cell that installs the lab.
