@@ -551,6 +551,9 @@ def make_image(runtime: Runtime, base: Path, log: Path, image: Image, target: Pa
             name = file.name.removesuffix(PARTIAL)
             if HISTORY.fullmatch(name) or (SEGMENT.fullmatch(name) and name[8:] >= image.first_log[8:]):
                 link(file, making / "log" / file.name)
+        # A backup's partial segment is archived again after a power cut, but an image's is the only one.
+        for partial in making.glob(f"log/*{PARTIAL}"):
+            runtime.flush(partial, below=False)
         runtime.write(making / "image.json", as_json(asdict(image)), flush=True)
         making.rename(target)
     except BaseException:

@@ -270,8 +270,11 @@ def cut_power(below: Path, chance: random.Random) -> int:
             *(path for path in cluster.glob("instances/*") if path.suffix != ".d"),
         ]
         torn += sum(_tear(file, chance) for folder in data for file in sorted(folder.rglob("*")))
-    # The newest log of a backup is copied again and again, and flushed when it is complete.
-    return torn + sum(_tear(file, chance) for file in sorted(below.rglob("log/*.partial")))
+    # The newest log of a backup is copied again and again, and flushed when it is complete, or in an image.
+    partials = [
+        file for file in sorted(below.rglob("log/*.partial")) if not (file.parents[1] / "image.json").exists()
+    ]
+    return torn + sum(_tear(file, chance) for file in partials)
 
 
 def _tear(file: Path, chance: random.Random) -> bool:

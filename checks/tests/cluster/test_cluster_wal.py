@@ -95,6 +95,17 @@ def test_a_full_backup_reports_its_new_earliest_time(
     assert [("00:02:00.001Z" in each, "1 GB" in each) for each in said] == [(True, True)] * reported
 
 
+def test_an_image_has_its_partial_segment_on_disk(
+    embedded_runtime: Runtime, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    archive, flushed = Archive(embedded_runtime, tmp_path / "backup"), []
+    add_base(archive, name(1, 1), 1.0)
+    (archive.log / f"{name(1, 1)}.partial").touch()
+    monkeypatch.setattr(embedded_runtime, "flush", lambda path, **_: flushed.append(path.name))
+    archive.export(tmp_path / "image", None)
+    assert flushed == [f"{name(1, 1)}.partial"]
+
+
 def test_recycled_segments_are_not_taken_for_the_end_of_the_wal(tmp_path: Path) -> None:
     (tmp_path / name(1, 5)).write_bytes(page(5 * MB) + page(5 * MB + PAGE_BYTES) + page(MB + 2 * PAGE_BYTES))
     (tmp_path / name(1, 6)).write_bytes(page(2 * MB))
