@@ -73,6 +73,7 @@ def test_a_cluster_is_upgraded_to_the_next_major_version(region: LocalRegion) ->
     assert region.ask(host, "INSERT INTO item DEFAULT VALUES RETURNING id") == [(5001,)]
     assert region.ask(host, "SHOW wal_level") == [("logical",)]
     assert region.messages(name)[-1] == "Database cluster engine major version has been upgraded."
+    assert any("the backup starts over" in message for message in region.messages(name))
     (snapshot,) = [
         item
         for item in region.rds.describe_db_cluster_snapshots(SnapshotType="manual")["DBClusterSnapshots"]
