@@ -82,15 +82,6 @@ BEGIN
     );
 END $$;
 
-CREATE FUNCTION {schema}.lab_drill_watch_new() RETURNS event_trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog AS $$
-BEGIN
-    PERFORM {schema}.lab_drill_watch(array_agg(objid)) FROM pg_event_trigger_ddl_commands() WHERE object_type = 'table';
-END $$;
-CREATE EVENT TRIGGER aurora_lab_drill ON ddl_command_end
-    WHEN TAG IN ('CREATE TABLE', 'CREATE TABLE AS', 'SELECT INTO', 'CREATE SCHEMA', 'ALTER TABLE')
-    EXECUTE FUNCTION {schema}.lab_drill_watch_new();
-ALTER EVENT TRIGGER aurora_lab_drill ENABLE ALWAYS;
-
 SELECT {schema}.lab_drill_watch(array_agg(oid)) FROM pg_class
 WHERE relkind = 'r' AND relnamespace NOT IN ('pg_catalog'::regnamespace, 'information_schema'::regnamespace);
 

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any, Protocol
 
 from psycopg.conninfo import make_conninfo
+from psycopg.errors import InsufficientPrivilege
 
 from aurora_lab.programs.cluster import Login, ProgramCluster
 from aurora_lab.programs.drill.evidence import (
@@ -156,11 +157,20 @@ class Observed(Protocol):
 def install(cluster: Observed) -> str:
     """Prepare the program's database, so that each write is noted. Returns the password of the drill's own role."""
     password, folder = secrets.token_hex(12), files(__package__)
-    parts = ["recorder.sql", "hidden.sql"] if cluster.superuser else ["recorder.sql"]
-    text = "\n".join(folder.joinpath(part).read_text(encoding="utf-8") for part in parts)
-    text = text.replace("{schema}", HIDDEN if cluster.superuser else WATCHER).replace("{password}", password)
+
+    def run(*parts: str) -> None:
+        text = "\n".join(folder.joinpath(part).read_text(encoding="utf-8") for part in parts)
+        text = text.replace("{schema}", HIDDEN if cluster.superuser else WATCHER)
+        text = text.replace("{password}", password)
+        cluster.administrate(cluster.roles()[0], (ALLOWED if cluster.superuser else "") + text)
+
     remove(cluster)  # what a drill left that was killed
-    cluster.administrate(cluster.roles()[0], (ALLOWED if cluster.superuser else "") + text)
+    try:
+        run("recorder.sql", "new_tables.sql", *(["hidden.sql"] if cluster.superuser else []))
+    except InsufficientPrivilege as error:
+        if "event trigger" not in str(error):
+            raise
+        run("recorder.sql", "new_tables_polled.sql")
     return password
 
 

@@ -371,3 +371,25 @@ def test_a_cut_that_finds_no_write_says_so(cluster: ProgramCluster, program: Ses
     assert Triggers(cluster).cut()
     with pytest.raises(psycopg.OperationalError):
         program.execute("SELECT pg_sleep(10)")
+
+
+class WithoutEventTriggers(ByLogin):
+    """As on a server without `rdsutils`."""
+
+    def administrate(self, instance: str, sql: str, *values: Any) -> list[list[Any]]:
+        if "CREATE EVENT TRIGGER" in sql:
+            raise psycopg.errors.InsufficientPrivilege("permission denied to create event trigger")
+        return super().administrate(instance, sql, *values)
+
+
+def test_heartbeat_finds_new_tables_without_event_triggers(whole_cluster: ProgramCluster) -> None:
+    with fresh_database(whole_cluster, WithoutEventTriggers) as cluster, cluster.connect() as session:
+        triggers.install(cluster)
+        try:
+            session.execute(ORDERS)
+            session.execute("SELECT aurora_lab_drill.lab_drill_beat()")
+            session.execute(STORE)
+            noted = triggers.ask(cluster, "", "SELECT place, after ->> 'id' FROM aurora_lab_drill.writes")
+            assert sorted(noted) == [["orders", key] for key in KEYS]
+        finally:
+            triggers.remove(cluster)
