@@ -236,6 +236,8 @@ def main() -> None:
 log = logging.getLogger(__name__)
 REGION_GONE = "region-gone"
 CHECK_BROKE = "check-broke"
+CHECK_FAILED_ITSELF = "This check itself failed"
+"""How the card of such a check begins."""
 TOO_SLOW = "too-slow"
 """A graded cell was stopped, because it had run out of time."""
 NOT_AVAILABLE = "not-available"
@@ -294,7 +296,7 @@ def judge(exercise: Exercise, region: Any, evidence: Evidence) -> Verdict:
             exercise.id,
             False,
             CHECK_BROKE,
-            f"This check itself failed ({type(error).__name__}: {error}).",
+            f"{CHECK_FAILED_ITSELF} ({type(error).__name__}: {error}).",
             "A check that can answer.",
             "This is not your mistake. Run the check again; if it fails again, report this sentence.",
         )

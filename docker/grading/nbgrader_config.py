@@ -9,6 +9,7 @@ from contextlib import ExitStack
 
 from nbgrader.preprocessors import Execute
 
+from aurora_lab.course.checker import CHECK_FAILED_ITSELF
 from aurora_lab.course.grading.forked import sharing
 from aurora_lab.course.grading.fresh_region import fresh_region
 from aurora_lab.runtime.environment import using
@@ -31,7 +32,13 @@ class ExecuteInFreshRegion(Execute):
             fresh_region(scale=100, shared=self.shared) as region,  # lab seconds in a second: nobody watches
             using({**region.environment(), "AURORA_LAB_CHECKS": "raise"}),
         ):
-            return super().preprocess(*arguments, **named)
+            notebook, resources = super().preprocess(*arguments, **named)
+        for cell in notebook.cells:
+            for output in cell.get("outputs", ()):
+                if CHECK_FAILED_ITSELF in output.get("evalue", ""):
+                    # nbgrader then stores no score, and names the submission at its end.
+                    raise RuntimeError(f"Not graded, since a check has crashed:{output.evalue}")
+        return notebook, resources
 
 
 c.Autograde.autograde_preprocessors = [

@@ -16,6 +16,7 @@ from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.grading.fresh_region import fresh_region
 from aurora_lab.course.lab import RAISE_VARIABLE
 from aurora_lab.course.places import find_places
+from lesson_sources import copied
 from running import ran
 
 PLACES = find_places()
@@ -79,6 +80,23 @@ def test_one_learners_clusters_do_not_count_for_the_next(tmp_path: Path) -> None
     nbgrader(tmp_path, "export")
     with (tmp_path / "grades.csv").open() as file:
         assert {row["student_id"]: float(row["score"]) for row in csv.DictReader(file)} == {"ann": 3, "bo": 0}
+
+
+def test_a_crashed_check_gives_no_score(tmp_path: Path) -> None:
+    course = copied(PLACES, tmp_path / "course")
+    check = course.check_file("00") / "e01_version.py"
+    check.write_text(re.sub(r"(?m)^def check.*\n", r"\g<0>    1 / 0\n", check.read_text()))
+    solved = PLACES.source("00").with_suffix(".ipynb")
+    (tmp_path / "source" / "lessons").mkdir(parents=True)
+    shutil.copy(solved, tmp_path / "source" / "lessons")
+    shutil.copy(PLACES.root / "docker" / "grading" / "nbgrader_config.py", tmp_path)
+    nbgrader(tmp_path, "generate_assignment", "lessons")
+    shutil.copytree(tmp_path / "release", tmp_path / "submitted" / "ann")
+    with pytest.raises(AssertionError, match="Not graded, since a check has crashed"):
+        nbgrader(
+            tmp_path, "autograde", "lessons", environ={**os.environ, "AURORA_LAB_COURSE": str(course.root)}
+        )
+    assert not list(tmp_path.glob("autograded/ann/lessons/*.ipynb"))
 
 
 def validated(folder: Path, notebook: Path) -> str:
