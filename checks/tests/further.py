@@ -33,3 +33,8 @@ proxies = _of("RDS Proxy", f"{REGION}proxies/", f"{REGION}protocol/")
 rds = _of("RDS instances", f"{REGION}databases/", f"{REGION}snapshots.py", f"{CLUSTER}database.py")
 servers = _of("a cluster's servers", CLUSTER)
 upgrades = _of("upgrades", f"{REGION}clusters/upgrades.py", f"{CLUSTER}upgrading.py")
+
+
+def slow(*paths: str) -> pytest.MarkDecorator:
+    """For a test that every CI run makes, but that doesn't fit into ten minutes unless `paths` are being changed."""
+    return pytest.mark.ci("slow tests of unchanged code", every=1, unless=paths)

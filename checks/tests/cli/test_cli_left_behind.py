@@ -14,6 +14,7 @@ from pathlib import Path
 import psutil
 import pytest
 
+import further
 from aurora_lab.region.home import MEMORY, Home
 from aurora_lab.region.outside import client
 from aurora_lab.runtime.processes import alive, family
@@ -64,6 +65,10 @@ LAST_WORDS = {
 }
 """What each prints once it has come through its start, or to its end."""
 SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGKILL)
+
+pytestmark = further.slow(
+    "aurora_lab/runtime/owned.py", "aurora_lab/region/outside/", "aurora_lab/cli/failure.py"
+)
 
 
 class Machine:

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
+import further
 from aurora_lab.cli.main import main
 from aurora_lab.course.grading.restore import night_of
 from aurora_lab.course.night.incidents import KNOWN
@@ -20,6 +21,8 @@ from aurora_lab.region.home import Home
 from local_region import eventually, local_region
 
 SECONDS = 60.0
+
+pytestmark = further.slow("aurora_lab/course/night/", "aurora_lab/cli/learning/shifting.py")
 
 
 @pytest.mark.parametrize(

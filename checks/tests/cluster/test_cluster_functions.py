@@ -11,6 +11,7 @@ from typing import Any
 import psycopg
 import pytest
 
+import further
 from aurora_lab.cluster.quorum import NAMES
 from aurora_lab.cluster.types import InstanceSpec, TopologyRow
 from aurora_lab.runtime.base import RuntimeUnavailableError
@@ -48,6 +49,8 @@ TOPOLOGY = (
     "OR LAST_UPDATE_TIMESTAMP IS NULL"
 )
 """What Aurora's drivers ask to learn who writes and who reads."""
+
+pytestmark = further.slow("aurora_lab/cluster/sql/", "aurora_lab/runtime/rdsutils/")
 
 
 def status(cluster: SmallCluster, instance: InstanceSpec, **options: Any) -> dict[str, dict[str, Any]]:

@@ -8,9 +8,12 @@ from time import monotonic
 import psutil
 import pytest
 
+import further
 from aurora_lab.cluster.types import ClusterError, NotReachableError
 from aurora_lab.runtime.processes import command_line
 from small_cluster import DATABASE, MASTER, SmallCluster, on_each_runtime, shared_on_each_runtime, until
+
+pytestmark = further.slow("aurora_lab/cluster/")
 
 
 @on_each_runtime

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 import pytest
 from IPython.core.inputtransformer2 import TransformerManager
 
+import further
 from aurora_lab.course import checkpoint, notebooks
 from aurora_lab.course.alone import alone
 from aurora_lab.course.exercises import load_lesson
@@ -21,6 +22,8 @@ PLACES = find_places()
 EXERCISES = [exercise for lesson in read_catalog(PLACES.lessons) for exercise in lesson.exercises]
 QUICK = ("00.3", "17.1")
 """Solved in an ordinary run, too; the others by CI, a share of the lessons in each run."""
+
+pytestmark = further.slow("aurora_lab/course/alone.py", "aurora_lab/course/checkpoint.py")
 
 
 def python(source: str) -> str:

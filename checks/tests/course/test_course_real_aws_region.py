@@ -14,6 +14,7 @@ import boto3
 import pytest
 from click.testing import CliRunner
 
+import further
 from aurora_lab.cli.main import main
 from aurora_lab.course.aws.cells import RealAws, RealAwsCells, in_place_of_aws
 from aurora_lab.course.aws.plan import Plan, lesson_plan, magic_line, read_plan
@@ -24,7 +25,7 @@ from aurora_lab.region.home import DUMMY_KEY, DUMMY_SECRET
 from lesson_sources import source_of, with_real_aws
 from local_region import LocalRegion, eventually, local_region, unique
 
-pytestmark = pytest.mark.usefixtures("sealed")
+pytestmark = [further.slow("aurora_lab/course/aws/"), pytest.mark.usefixtures("sealed")]
 
 PLACES = find_places()
 LESSONS = with_real_aws()

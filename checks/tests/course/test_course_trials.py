@@ -41,7 +41,10 @@ in_full = pytest.mark.ci(
     "200 broken connections", unless=("solutions/08", "solutions/13", "aurora_lab/programs/cut_relay.py")
 )
 # The lesson's own `sent` drops a connection that broke, and leaves the rest to Python.
-pytestmark = pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning")
+pytestmark = [
+    further.slow("aurora_lab/course/stages/trials.py", "aurora_lab/programs/cut_relay.py"),
+    pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning"),
+]
 
 
 @pytest.fixture(scope="module")

@@ -10,6 +10,7 @@ import nbformat
 import pytest
 from IPython.core.inputtransformer2 import TransformerManager
 
+import further
 from aurora_lab.course import notebooks
 from aurora_lab.course.alone import alone
 from aurora_lab.course.authoring.build import build_solution, execute, unsolved
@@ -138,6 +139,7 @@ def test_the_lesson_shows_what_it_says() -> None:
         assert re.search(shown, text), f"{shown}\n{text}"
 
 
+@further.slow("checks/lesson_18/", "aurora_lab/course/stages/")
 def test_without_mysql_the_first_cell_says_what_is_missing(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(VARIABLE, "/nowhere")
     notebook = build_solution(source_of("18"), LESSON)

@@ -7,7 +7,10 @@ from pathlib import Path
 
 import pytest
 
+import further
 from running import ran
+
+pytestmark = further.slow("aurora_lab/course/light_schema.py")
 
 
 @pytest.mark.parametrize("module", ["notebooks", "source", "authoring.build", "grading.notebook"])

@@ -107,6 +107,7 @@ def test_a_restart_and_a_locked_table_are_harm(shop: Shop) -> None:
     assert duty.since(before, shop, "till", shop.instances()) == []
 
 
+@further.slow("aurora_lab/course/night/")
 def test_a_night_is_kept_beside_the_cluster(shop: Shop) -> None:
     said: list[str] = []
 

@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 
+import further
 from aurora_lab.course import notebooks
 from aurora_lab.course.exercises import Copied, Mistake
 from aurora_lab.course.grading.copied import CopiedValues
@@ -188,6 +189,7 @@ LONG = pytest.mark.ci("copied pids and times", unless="aurora_lab/course/grading
     ],
 )
 @pytest.mark.timeout(600)
+@further.slow("aurora_lab/course/grading/copied.py")
 def test_what_is_right_at_home_is_right_when_graded(
     exercise: str, answer: Callable[[str], str], mistake: str, tmp_path: Path
 ) -> None:

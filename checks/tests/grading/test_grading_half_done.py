@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+import further
 from aurora_lab.course import notebooks
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.grading.grade import Options
@@ -22,6 +23,8 @@ from aurora_lab.course.places import VARIABLE, find_places
 from lesson_sources import skip_without_mysql
 
 PLACES = find_places()
+
+pytestmark = further.slow("aurora_lab/course/grading/")
 
 
 def handed_in(

@@ -114,6 +114,7 @@ def id_of(words: str) -> str:
 
 
 @pytest.mark.user
+@further.slow("aurora_lab/cli/learning/points", "aurora_lab/course/grading/")
 def test_what_was_green_earns_its_point_wherever_it_stands(learner: Learner) -> None:
     """In a handout, which has no solutions."""
     hand_out(PLACES, learner.folder / "course")
@@ -221,6 +222,7 @@ def test_what_cannot_be_tried_is_one_sentence(
 
 @pytest.mark.user
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+@further.slow("aurora_lab/cli/learning/points", "aurora_lab/course/grading/")
 def test_interrupted_it_leaves_nothing(learner: Learner, number: signal.Signals) -> None:
     begun = learner.folder / "begun"
     learner.saves({"answer-00-2": SOLVED["answer-00-2"], "answer-00-3": FOR_GOOD.format(str(begun))})
@@ -247,6 +249,7 @@ def jupyter(learner: Learner) -> Iterator[Lab]:
         yield lab
 
 
+@further.slow("aurora_lab/cli/learning/points", "aurora_lab/course/grading/")
 def test_the_button_needs_jupyters_login_and_ends_with_it(learner: Learner, jupyter: Lab) -> None:
     def refusal(path: object, token: str | None = None) -> int:
         with pytest.raises(urllib.error.HTTPError) as caught:

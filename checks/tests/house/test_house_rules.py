@@ -9,6 +9,8 @@ from pathlib import Path
 
 import pytest
 
+import further
+
 ROOT = Path(__file__).resolve().parents[3]
 
 pytestmark = pytest.mark.house
@@ -35,7 +37,7 @@ def tracked(*patterns: str) -> list[Path]:
     [
         ["ruff", "check", "."],
         ["ruff", "format", "--check", "."],
-        ["mypy"],
+        pytest.param(["mypy"], marks=further.slow("aurora_lab/")),
         ["importlinter.cli", "lint_imports"],
     ],
     ids=["lint", "format", "types", "layers"],

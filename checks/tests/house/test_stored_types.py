@@ -10,6 +10,8 @@ from pathlib import Path
 import pytest
 from stored_shapes import STUB, stub
 
+import further
+
 ROOT = Path(__file__).resolve().parents[3]
 SLIPS = """
 from aurora_lab.region.resources.documents import CLUSTER, Cluster
@@ -42,6 +44,7 @@ def test_the_shapes_are_those_of_the_api() -> None:
     assert STUB.read_text(encoding="utf-8") == stub(), "run checks/tests/house/stored_shapes.py"
 
 
+@further.slow("aurora_lab/region/resources/")
 def test_planted_slips_are_found(tmp_path: Path) -> None:
     file = tmp_path / "slips.py"
     file.write_text(SLIPS, encoding="utf-8")

@@ -15,6 +15,7 @@ from typing import Any
 import pymysql
 import pytest
 
+import further
 from aurora_lab.cluster.mysql.template import MySqlTemplate
 from aurora_lab.programs.drill.evidence import WATCHER
 from aurora_lab.runtime.mysql.versions import DEFAULT, SERVERS, major
@@ -24,12 +25,15 @@ from waiting import eventually
 GUIDE = tomllib.loads(Path(__file__).with_name("aws_guide.toml").read_text(encoding="utf-8"))
 README = Path(__file__).resolve().parents[3] / "aurora_lab/README.md"
 VERSION_3 = next(iter(SERVERS))
-pytestmark = pytest.mark.parametrize(
-    "new",
-    [DEFAULT, pytest.param(VERSION_3, marks=pytest.mark.ci("Aurora MySQL version 3"))],
-    indirect=True,
-    scope="module",
-)
+pytestmark = [
+    further.slow("aurora_lab/cluster/mysql/", "aurora_lab/runtime/mysql/"),
+    pytest.mark.parametrize(
+        "new",
+        [DEFAULT, pytest.param(VERSION_3, marks=pytest.mark.ci("Aurora MySQL version 3"))],
+        indirect=True,
+        scope="module",
+    ),
+]
 
 
 @pytest.fixture(scope="module")

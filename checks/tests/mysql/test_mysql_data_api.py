@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 from botocore.exceptions import ClientError
 
+import further
 from aurora_lab.region.api.errors import AwsError
 from aurora_lab.region.data_api.mysql import MySqlSession, MySqlStatement
 from aurora_lab.region.data_api.session import Login
@@ -22,6 +23,8 @@ from waiting import eventually
 
 Ask = Callable[..., dict[str, Any]]
 ERROR = "DatabaseErrorException"
+
+pytestmark = further.slow("aurora_lab/region/data_api/")
 
 
 @pytest.fixture(scope="module")

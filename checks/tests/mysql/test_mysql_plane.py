@@ -77,6 +77,7 @@ def test_no_acknowledged_commit_is_lost_in_failovers(cluster: MySqlCluster) -> N
     over.set()
 
 
+@further.slow("aurora_lab/cluster/mysql/", "aurora_lab/runtime/mysql/")
 def test_a_promotion_goes_on_after_its_region_has_died(
     cluster: MySqlCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -298,6 +299,7 @@ def test_engines_that_aurora_lacks_are_refused(shared: MySqlCluster, engine: str
         shared.ask(shared.one, f"CREATE TABLE other (i int NOT NULL) ENGINE = {engine}")
 
 
+@further.slow("aurora_lab/cluster/mysql/", "aurora_lab/runtime/mysql/")
 def test_rows_of_other_engines_from_earlier_releases_reach_readers_and_backups(
     cluster: MySqlCluster, ground: Ground, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -338,6 +340,7 @@ def test_a_writer_that_a_killed_caller_left_frozen_goes_on(cluster: MySqlCluster
     assert cluster.ask(cluster.one, "SELECT 1") == [(1,)]
 
 
+@further.slow("aurora_lab/cluster/mysql/", "aurora_lab/runtime/mysql/")
 def test_parameters_are_set_at_once_or_wait_for_a_restart(cluster: MySqlCluster) -> None:
     cluster.start()
     changed = replace(cluster.one, parameters={"max_connections": "77", "performance_schema": "ON"})

@@ -26,6 +26,8 @@ EVENTS = """
     FROM information_schema.events ORDER BY 1, 2
 """
 
+pytestmark = further.slow("aurora_lab/cluster/mysql/", "aurora_lab/runtime/mysql/")
+
 
 @pytest.mark.parametrize(
     ("statement", "parsed"),

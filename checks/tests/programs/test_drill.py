@@ -166,6 +166,7 @@ def drill(folder: Path, source: str, *options: str) -> tuple[int, str, str]:
     return done.returncode, done.stdout, done.stderr
 
 
+@further.slow("aurora_lab/programs/drill/")
 def test_a_program_that_connects_again_passes(tmp_path: Path) -> None:
     code, said, errors = drill(
         tmp_path, STUBBORN, "--only", "failover", "--only", "cut", "--strikes=2", "--json"

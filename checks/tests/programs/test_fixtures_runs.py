@@ -12,6 +12,7 @@ from pathlib import Path
 import psutil
 import pytest
 
+import further
 from aurora_lab.programs.cluster import ProgramCluster, own_cluster
 from aurora_lab.programs.names import found_by_name
 from aurora_lab.programs.settings import environment, url_of
@@ -124,6 +125,8 @@ def test_reads(aurora):
 def test_is_skipped(aurora, what):
     getattr(aurora, what)()
 """
+
+pytestmark = further.slow("aurora_lab/programs/fixtures/", "aurora_lab/programs/lending/")
 
 
 def plain_environment() -> dict[str, str]:

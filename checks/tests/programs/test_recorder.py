@@ -363,6 +363,7 @@ def doubles_of(store: str, cluster: ProgramCluster, program: Session) -> int:
     return evidence.doubles(Triggers(cluster), {untold}, began)
 
 
+@further.slow("aurora_lab/programs/drill/")
 def test_a_cut_that_finds_no_write_says_so(cluster: ProgramCluster, program: Session) -> None:
     program.execute(ORDERS)
     assert not Triggers(cluster).cut()

@@ -229,6 +229,7 @@ def test_views_and_grants_have_fingerprints_of_their_own(region: LocalRegion) ->
 
 
 @pytest.mark.parametrize("count", [5, pytest.param(20, marks=pytest.mark.ci("many databases are upgraded"))])
+@further.slow("aurora_lab/region/blue_green/")
 def test_a_shop_of_many_databases_is_switched_over_with_all_that_it_has(
     region: LocalRegion, count: int
 ) -> None:

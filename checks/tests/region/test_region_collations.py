@@ -8,6 +8,8 @@ from local_upgrades import NEWEST, UPGRADE_SECONDS, upgrade
 
 COMPRESSED = "SELECT DISTINCT pg_column_compression(x), length(x) FROM long"
 
+pytestmark = further.slow("aurora_lab/region/clusters/upgrades.py", "aurora_lab/cluster/upgrading.py")
+
 
 @further.upgrades
 def test_lz4_stays_readable_in_a_restored_and_in_an_upgraded_cluster(region: LocalRegion) -> None:

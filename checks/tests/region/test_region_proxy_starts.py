@@ -20,6 +20,8 @@ from aurora_lab.region.protocol.messages import Channel, RefusedError, fields
 from local_proxies import NETWORK, proxy_before
 from local_region import MASTER, PASSWORD, LocalRegion, eventually, local_region, unique
 
+pytestmark = further.slow("aurora_lab/region/proxies/")
+
 
 @contextmanager
 def secured(region: LocalRegion, host: str, *, direct: bool = False) -> Iterator[Channel]:

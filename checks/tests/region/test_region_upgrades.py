@@ -135,6 +135,7 @@ def test_a_minor_upgrade_changes_the_programs_only(region: LocalRegion) -> None:
     assert region.messages(name)[-1] == "Database cluster engine version has been upgraded."
 
 
+@further.slow("aurora_lab/region/clusters/upgrades.py", "aurora_lab/cluster/upgrading.py")
 def test_what_cannot_be_upgraded_stays_as_it_is_and_says_why(region: LocalRegion) -> None:
     old = region.parameter_group(17, rds__logical_replication="1")
     name = region.cluster(1, EngineVersion="17", DBClusterParameterGroupName=old)
