@@ -12,6 +12,7 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from aurora_lab.programs.by_address import by_address
@@ -34,9 +35,10 @@ def run(home: Home, program: str, arguments: Sequence[str], environment: Mapping
         arguments = ["--no-defaults", *arguments]
     try:
         addresses = endpoint_addresses(home)
-        arguments = redirected(arguments, endpoint_redirects(home), environment)
     except client.RegionError:
         addresses = {}
+    with suppress(client.RegionError):
+        arguments = redirected(arguments, endpoint_redirects(home), environment)
     command = [_path(home, program, environment), *arguments]
     if not any(name in word for name in addresses for word in arguments):
         return subprocess.run(command, env=dict(environment), check=False).returncode

@@ -9,12 +9,15 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
 from time import monotonic
+from typing import TYPE_CHECKING
 
 from aurora_lab.region.api.errors import AwsError, aws_error
-from aurora_lab.region.data_api.session import Session
 from aurora_lab.region.data_api.values import SERVICE, bad_request, database_error
 from aurora_lab.region.state.part import WatchingPart
 from aurora_lab.region.state.region_state import RegionState
+
+if TYPE_CHECKING:
+    from aurora_lab.region.data_api.session import Session
 
 FORGOTTEN_SECONDS = 180.0
 LONGEST_SECONDS = 24 * 3600.0

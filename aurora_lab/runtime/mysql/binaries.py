@@ -24,7 +24,6 @@ from aurora_lab.runtime import building, owned
 from aurora_lab.runtime.base import RuntimeUnavailableError
 from aurora_lab.runtime.binaries import Binaries
 from aurora_lab.runtime.mysql.libraries import compiled
-from aurora_lab.runtime.mysql.local_build import local_plugin
 from aurora_lab.runtime.mysql.versions import DEFAULT, SERVERS, major, number, own_version
 
 CRASHED = "crashed"
@@ -121,6 +120,8 @@ def plugins(binaries: Binaries) -> Path:
 
     Raises RuntimeUnavailableError.
     """
+    from aurora_lab.runtime.mysql.local_build import local_plugin  # noqa: PLC0415 - not at the region's start
+
     aurora = compiled("aurora") or local_plugin(building.own_folder() / "packages")
     own = [library for library in (aurora, compiled("neighbours")) if library is not None]
     clone = next(
