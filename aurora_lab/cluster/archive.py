@@ -738,7 +738,7 @@ def reached(servers: Servers, data: Path) -> tuple[int, int]:
 
 
 def redo_log(servers: Servers, data: Path, root: Path | None = None) -> str:
-    """The segment in which the last checkpoint begins: after a clean stop of a primary, the end of its log.
+    """The segment in which the last checkpoint begins.
 
     `root`: the folder that `data` lies in, if not the cluster's. Raises ToolError, ClusterError.
     """

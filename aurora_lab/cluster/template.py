@@ -25,6 +25,7 @@ from aurora_lab.cluster.configuration import (
     host_based_authentication,
 )
 from aurora_lab.cluster.types import ClusterError
+from aurora_lab.cluster.wal import keep_only_checkpoint
 from aurora_lab.runtime import locales, processes, rdsutils
 from aurora_lab.runtime.base import Runtime, Server, ServerSpec, ServerStartError, ToolError
 from aurora_lab.runtime.binaries import NOT_OFFERED
@@ -242,9 +243,7 @@ class Template(TemplateFolder):
         facts["first_log"] = control_value(control, "Latest checkpoint's REDO WAL file")
         # Without the other log files, and the maps of nearly empty databases, a copy has a quarter fewer
         # files. VACUUM makes the maps again; a missing log file is noticed, a preallocated one isn't.
-        for segment in (data / "pg_wal").glob("0*"):
-            if segment.name != facts["first_log"]:
-                segment.unlink()
+        keep_only_checkpoint(data / "pg_wal", facts["first_log"])
         for kind in ("fsm", "vm"):
             for file in data.glob(f"base/*/*_{kind}"):
                 file.unlink()

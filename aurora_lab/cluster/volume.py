@@ -18,7 +18,7 @@ from pathlib import Path
 from time import sleep, time
 
 from aurora_lab.cluster import archive as replay
-from aurora_lab.cluster import connections, log_copies
+from aurora_lab.cluster import connections, wal
 from aurora_lab.cluster.archive import Archive, image_of
 from aurora_lab.cluster.configuration import passfile
 from aurora_lab.cluster.connections import (
@@ -422,12 +422,10 @@ def restore_volume(
     finally:
         server.stop("fast")
         server.kill()
-    own_log, end = making / "pg_wal", replay.redo_log(servers, making)
-    archive.adopt(source.image, own_log, end, time())
+    own_log = making / "pg_wal"
+    archive.adopt(source.image, own_log, wal.last_segment(own_log), time())
     # The replayed log, and files for log to come, are no longer needed, and may be most of the volume.
-    for segment in log_copies.finished(own_log):
-        if segment.name != end:
-            segment.unlink()
+    wal.keep_only_checkpoint(own_log, replay.redo_log(servers, making))
     layout.set_limits(image_of(source.image).limits)
     template = servers.template.ensure()
     if finished:

@@ -80,6 +80,19 @@ def last_page(pg_wal: Path) -> tuple[int, int]:
     raise FileNotFoundError(f"{pg_wal} has no WAL of timeline {timeline}")
 
 
+def last_segment(pg_wal: Path) -> str:
+    """The segment in which a primary's WAL ends. Raises OSError."""
+    return segment_name(*last_page(pg_wal))
+
+
+def keep_only_checkpoint(pg_wal: Path, redo_segment: str) -> None:
+    """Remove the segments that a cleanly stopped primary doesn't need. Its checkpoint record may span two."""
+    needed = (redo_segment, last_segment(pg_wal))
+    for segment in log_copies.finished(pg_wal):
+        if segment.name not in needed:
+            segment.unlink()
+
+
 def is_one_unfinished_record(folder: Path, timeline: int, start: int, end: int) -> bool:
     """Whether the WAL between two LSNs is only the beginning of one record, at which a replay rightly ends.
 

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from aurora_lab.cluster import archive as replay
-from aurora_lab.cluster import backup, database, log_copies
+from aurora_lab.cluster import backup, database, log_copies, wal
 from aurora_lab.cluster.archive import Archive, BackupError, Base, number
 from aurora_lab.cluster.mysql.backup import MySqlArchive
 from aurora_lab.cluster.types import ClusterError, Source
@@ -50,6 +50,43 @@ def restored(ground: Ground, cluster: SmallCluster, image: Path, moment: float |
         finally:
             other.runtime.remove_tree(again)
         return found
+
+
+PAD_TO_END_OF_SEGMENT = """DO $$ BEGIN
+    WHILE 1048576 - (pg_current_wal_insert_lsn() - '0/0') % 1048576 > 100 LOOP
+        PERFORM pg_logical_emit_message(false, 'p', '');
+    END LOOP;
+END $$"""
+
+
+def test_a_restore_whose_shutdown_checkpoint_spans_two_segments_opens(
+    cluster: SmallCluster, embedded_ground: Ground, image: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cluster.start(readers=0)
+    cluster.ask(cluster.one, "CREATE TABLE t AS SELECT 1 AS i")
+    cluster.plane.export(image / "now")
+    restore, keep, kept = replay.restore, wal.keep_only_checkpoint, []
+
+    def restore_and_pad(servers, *arguments):
+        server = restore(servers, *arguments)
+        stop = server.stop
+
+        def pad_and_stop(mode: str) -> None:
+            with replay.administrator(servers, server)[0] as session:
+                session.execute(PAD_TO_END_OF_SEGMENT)
+            stop(mode)
+
+        monkeypatch.setattr(server, "stop", pad_and_stop)
+        return server
+
+    def keep_and_count(folder: Path, redo: str) -> None:
+        keep(folder, redo)
+        kept.append(len(log_copies.finished(folder)))
+
+    monkeypatch.setattr(replay, "restore", restore_and_pad)
+    monkeypatch.setattr(wal, "keep_only_checkpoint", keep_and_count)
+    assert restored(embedded_ground, cluster, image / "now") == [1]
+    assert 2 in kept
 
 
 @pytest.mark.ci("long scenes")
