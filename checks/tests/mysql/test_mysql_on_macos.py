@@ -42,7 +42,8 @@ def mac(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
             MySqlRuntime, "_environment", lambda *given: {**usual(*given), "LD_PRELOAD": str(shim)}
         )
         monkeypatch.setattr(binaries, "compiled", lambda _name: None)
-        monkeypatch.setattr(binaries, "local_plugin", lambda _packages: local_build.local_plugin(folder))
+        build = local_build.local_plugin
+        monkeypatch.setattr(local_build, "local_plugin", lambda _packages: build(folder))
         yield
 
 
