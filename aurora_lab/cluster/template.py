@@ -11,7 +11,6 @@ import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
-from importlib.resources import files
 from pathlib import Path
 from typing import Any
 
@@ -274,7 +273,7 @@ class Template(TemplateFolder):
 
 def sql_file(name: str) -> str:
     """One of the SQL files beside this module."""
-    return files("aurora_lab.cluster").joinpath("sql", name).read_text(encoding="utf-8")
+    return (Path(__file__).with_name("sql") / name).read_text(encoding="utf-8")
 
 
 def noted() -> str:

@@ -49,7 +49,7 @@ if TYPE_CHECKING:
 log = logging.getLogger(__name__)
 
 THREADS = 48
-"""Each held answer needs one (at most 32 are held); an idle thread costs 16 kB."""
+"""The most threads: each held answer needs one, and 32 may be held. They start on demand, since each takes 16 kB."""
 
 LARGEST_BODY = 256 << 20
 """The maximum size of an upload to S3, in bytes; beyond 512 kB, it waits on disk, not in memory."""
@@ -153,11 +153,12 @@ class HttpServer:
         listening = _bound(host, port)
         self._map: dict[int, Any] = {}
         self._closed = False
+        self._growing = threading.Lock()
         self._server = create_server(
             app,
             map=self._map,
             sockets=[listening],
-            threads=THREADS,
+            threads=1,
             connection_limit=CONNECTIONS,
             channel_timeout=IDLE_SECONDS,
             cleanup_interval=10,
@@ -167,12 +168,24 @@ class HttpServer:
             ident=None,
         )
         self._server.channel_class = _Channel
+        self._server.add_task = self._add_task
         self._thread = threading.Thread(target=self._run, name="http", daemon=True)
         self._thread.start()
 
     @property
     def port(self) -> int:
         return int(self._server.effective_port)
+
+    def _add_task(self, task: Any) -> None:
+        """Queue a request, and start another thread if all are busy."""
+        dispatcher = self._server.task_dispatcher
+        with self._growing:
+            dispatcher.add_task(task)
+            with dispatcher.lock:
+                running = len(dispatcher.threads)
+                waiting = len(dispatcher.queue) - (running - dispatcher.active_count)
+            if waiting > 0 and not self._closed:
+                dispatcher.set_thread_count(min(THREADS, running + 1))
 
     def _run(self) -> None:
         try:
@@ -184,7 +197,8 @@ class HttpServer:
         """Answer all received requests, then release port, connections and threads; takes at most 6 s."""
         if self._closed:
             return
-        self._closed = True
+        with self._growing:
+            self._closed = True
         if close := getattr(self._app, "close", None):
             close()
         dispatcher = self._server.task_dispatcher

@@ -20,7 +20,6 @@ from collections.abc import Callable
 from dataclasses import asdict
 from datetime import UTC, datetime, timedelta
 from functools import partial
-from importlib.resources import files
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NotRequired, TypedDict
 
@@ -622,7 +621,7 @@ class _Keeper(Watcher):
             plane.strip(name)
         with plane.connect(name) as connection:
             for script in SCRIPTS:
-                connection.execute(files(__package__).joinpath(script).read_bytes())
+                connection.execute(Path(__file__).with_name(script).read_bytes())
         # Once it is active, every commit can be recovered.
         self._back_up(cluster)
         self._region.update(KIND, identifier, _finish)
