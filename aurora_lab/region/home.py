@@ -25,7 +25,9 @@ DUMMY_SECRET = "aurora-lab-dummy-secret"
 TOKEN_HEADER = "X-Aurora-Lab-Token"
 """Carries the region's token in calls to the lab interface that change something."""
 
-PRIVATE = re.compile(r"region\..+|regions|guests|programs|progress\.txt|course|jupyter|cli\.log|update\.lock|notices\.txt")
+PRIVATE = re.compile(
+    r"region\..+|regions|guests|programs|progress\.txt|course|jupyter|cli\.log|update\.lock|notices\.txt"
+)
 """The home's entries that are closed to other users of the machine."""
 SHOWN = re.compile(r"data|certificates|aws-config|lost\+found")
 """The home's other entries: servers' files, with their own owner and mode, and files without secrets."""
