@@ -183,9 +183,7 @@ ANSWERS = (WRONG_ANSWERS, test_an_exercise_is_not_solved_by_those_before_it)
 @pytest.mark.parametrize(("lesson", "exercise"), EXERCISES)
 def test_the_untouched_lesson_fails(untouched: Proof, lesson: str, exercise: str) -> None:
     result = untouched(lesson)[exercise]
-    assert (result.passed, result.points) == (False, 0)
-    assert result.seen
-    assert result.expected
+    assert (result.passed, result.points, result.seen) == (False, 0, "Not answered.")
 
 
 @pytest.mark.containers

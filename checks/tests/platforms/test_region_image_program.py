@@ -7,7 +7,7 @@ import re
 import shutil
 import tomllib
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import closing, suppress
 from http.client import HTTPConnection
 from pathlib import Path
 from types import ModuleType
@@ -80,12 +80,14 @@ def test_only_published_ports_are_open_to_other_machines(
     info = cluster.home.info()
     assert info is not None
     region = psutil.Process(info.pid)
-    listening = {
-        (item.laddr.ip, item.laddr.port)
-        for process in (region, *region.children(recursive=True))
-        for item in process.net_connections("inet")
-        if item.status == psutil.CONN_LISTEN
-    }
+    listening = set()
+    for process in (region, *region.children(recursive=True)):
+        with suppress(psutil.NoSuchProcess):  # sessions and autovacuum workers come and go
+            listening |= {
+                tuple(item.laddr)
+                for item in process.net_connections("inet")
+                if item.status == psutil.CONN_LISTEN
+            }
     published = {program.API_PORT, program.WRITER_PORT, program.READER_PORT}
     assert {port for ip, port in listening if not ip.startswith("127.")} == published
 
