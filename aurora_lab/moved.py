@@ -1,61 +1,111 @@
-"""Modules under the names by which lessons, checks, settings and tools from earlier releases import them."""
+"""Keeps the module paths and names of earlier releases working, for lessons, checks, settings and scripts."""
 
 from __future__ import annotations
 
 import sys
-from collections.abc import Sequence
 from importlib import import_module
 from importlib.machinery import ModuleSpec
-from types import ModuleType
+from importlib.util import find_spec
 
-MOVED = {
-    "models.break_even": "models.billing",
-    "models.curves": "models.billing",
-    "models.lsn": "models.quorum",
-    "models.money": "models.billing",
-    "models.plan_table": "models.plan",
-    "models.usage": "models.billing",
-    "cli.hub_spawner": "cli.teaching.hub_spawner",
-    "course.on_call": "",  # a folder that is gone
-    "course.on_call.incidents": "course.stages.lesson_16",
-    "course.on_call.tables": "course.stages.lesson_16",
-    "course.on_call.work": "course.stages.lesson_16",
-    "programs.aurora": "programs.fixtures.aurora",
-    "region.resources.instances": "region.resources.documents",
-    "course.catalog": "course.places",
-    "course.grade_report": "course.grading.report",
-    "region.aws_cli": "region.outside.aws_cli",
-    "region.coverage": "region.interfaces",
-    "region.lab_api": "region.lab.api",
-    "region.rds.orderable": "region.records.engines",
-    "region.records.orderable": "region.records.engines",
-}
+from aurora_lab.moved_paths import MOVED
+
+TYPE_CHECKING = False  # importing `typing` would slow down every process that imports the package
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+    from types import CodeType, ModuleType
+    from typing import TypeVar
+
+    _Class = TypeVar("_Class", bound=type)
+
+_PREFIX = "aurora_lab."
 
 
-class Finder:
-    """Python asks it last, so only for modules that aren't there."""
+def current_path(name: str) -> str | None:
+    """Where a module of an earlier release is now: "" for a package that is gone, None if it hasn't moved."""
+    if not name.startswith(_PREFIX):
+        return None
+    old = name.removeprefix(_PREFIX)
+    if old in MOVED:
+        return MOVED[old] and _PREFIX + MOVED[old]
+    package, _, module = old.rpartition(".")
+    return f"{_PREFIX}{MOVED[package]}.{module}" if MOVED.get(package) else None
+
+
+class MovedModuleFinder:
+    """Comes first in `sys.meta_path`: Python would take an old folder with only `__pycache__` for a package."""
 
     @staticmethod
     def find_spec(
         name: str, _path: Sequence[str] | None, _target: ModuleType | None = None
     ) -> ModuleSpec | None:
-        moved = MOVED.get(name.removeprefix(f"{__package__}."))
-        if moved == "":
+        path = current_path(name)
+        if path == "":
             return ModuleSpec(name, None, is_package=True)
-        return ModuleSpec(name, _Loader(f"{__package__}.{moved}")) if moved else None  # type: ignore[arg-type]
+        target = find_spec(path) if path else None
+        if target is None:
+            return None
+        is_package = target.submodule_search_locations is not None
+        spec = ModuleSpec(name, _AliasLoader(target), origin=target.origin, is_package=is_package)  # type: ignore[arg-type]
+        spec.has_location = target.has_location
+        return spec
 
 
-class _Loader:
+class _AliasLoader:
+    """Returns the module itself and not a copy, so that both paths share its classes and state."""
+
+    def __init__(self, target: ModuleSpec) -> None:
+        self._target = target
+
+    def create_module(self, _spec: ModuleSpec) -> None:
+        return None
+
+    def exec_module(self, placeholder: ModuleType) -> None:
+        name, module = placeholder.__name__, import_module(self._target.name)
+        if hasattr(module, "__path__"):
+            # A package needs an object of its own: `from old import module` looks for `old.module`.
+            vars(placeholder).update({key: value for key, value in vars(module).items() if key[0] != "_"})
+        else:
+            sys.modules[name] = module
+
+    def get_code(self, _name: str) -> CodeType:
+        """For `python -m` with the old path."""
+        code: CodeType = self._target.loader.get_code(self._target.name)  # type: ignore[union-attr]
+        return code
+
+
+def keep_old_names(module: str, **names: str) -> None:
+    """Let `module` go on offering names that were renamed or moved: `old="new"`, or `old="other.module:new"`."""
+
+    def resolve(name: str) -> object:
+        if name not in names:
+            raise AttributeError(f"module {module!r} has no attribute {name!r}")
+        path, _, new = names[name].rpartition(":")
+        return getattr(import_module(path or module), new)
+
+    vars(sys.modules[module])["__getattr__"] = resolve
+
+
+class _Alias:
     def __init__(self, name: str) -> None:
         self._name = name
+        self.__doc__ = f"The old name of `{name}`."
 
-    def create_module(self, _spec: ModuleSpec) -> ModuleType:
-        found = import_module(self._name)
-        self._own = found.__spec__
-        return found
+    def __get__(self, instance: object, owner: type | None = None) -> object:
+        return getattr(owner, self._name, self) if instance is None else getattr(instance, self._name)
 
-    def exec_module(self, module: ModuleType) -> None:
-        module.__spec__ = self._own  # Python has just replaced it
+    def __set__(self, instance: object, value: object) -> None:
+        setattr(instance, self._name, value)
 
 
-sys.meta_path.append(Finder)
+def old_names(**names: str) -> Callable[[_Class], _Class]:
+    """A class decorator that keeps renamed methods and attributes available: `old="new"`."""
+
+    def decorate(cls: _Class) -> _Class:
+        for old, new in names.items():
+            setattr(cls, old, _Alias(new))
+        return cls
+
+    return decorate
+
+
+sys.meta_path.insert(0, MovedModuleFinder)

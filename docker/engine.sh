@@ -65,7 +65,7 @@ case "${1:-}" in
             version=$(answers)
         fi
         log=$(mktemp)
-        "$python" -m aurora_lab.runtime.image >"$log" 2>&1 || give_up "no node image: $(last_line "$log")"
+        "$python" -m aurora_lab.emulator.runtime.image >"$log" 2>&1 || give_up "no node image: $(last_line "$log")"
         say "Docker $version answers; $(last_line "$log")"
         rm -f "$log"
         ;;

@@ -61,8 +61,8 @@ jobs:
       # A lesson whose server can't be downloaded would only be skipped below.
       - name: Download PostgreSQL and MySQL
         run: |
-          uv run python -m aurora_lab.runtime.versions
-          uv run python -m aurora_lab.runtime.mysql.binaries
+          uv run python -m aurora_lab.emulator.runtime.versions
+          uv run python -m aurora_lab.emulator.runtime.mysql.binaries
       - name: The solutions of all lessons pass
         run: uv run pytest -n 2 checks/tests/course/test_lessons.py::test_the_solution_passes
   ci:

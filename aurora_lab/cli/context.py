@@ -16,17 +16,17 @@ from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.typed import say
 from aurora_lab.course.places import CourseError
 from aurora_lab.course.surroundings import tools_folder
-from aurora_lab.region.home import Home, RegionInfo, default_home
-from aurora_lab.region.outside import client
-from aurora_lab.region.outside.client import Age, RegionError
-from aurora_lab.region.outside.environment import enter
-from aurora_lab.region.outside.launchers import lead_aws_cli
-from aurora_lab.region.outside.sweeping import sweep
-from aurora_lab.region.state.clock import DEFAULT_SCALE
-from aurora_lab.region.store import StateError
-from aurora_lab.runtime.base import RuntimeUnavailableError
-from aurora_lab.runtime.disk import FULL
-from aurora_lab.runtime.environment import Audience, replace
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.client.client import Age, RegionError
+from aurora_lab.emulator.client.environment import enter
+from aurora_lab.emulator.client.launchers import lead_aws_cli
+from aurora_lab.emulator.client.sweeping import sweep
+from aurora_lab.emulator.controlplane.home import Home, RegionInfo, default_home
+from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
+from aurora_lab.emulator.controlplane.store import StateError
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.disk import FULL
+from aurora_lab.emulator.runtime.environment import Audience, replace
 
 if TYPE_CHECKING:
     from rich.console import Console

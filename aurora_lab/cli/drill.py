@@ -17,7 +17,9 @@ from aurora_lab.cli import context
 from aurora_lab.cli.encoding import json_needs_ascii
 from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.options import home_option
-from aurora_lab.programs.cluster import (
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.runtime.environment import isolated
+from aurora_lab.testing.cluster import (
     KINDS,
     MYSQL,
     POSTGRESQL,
@@ -26,15 +28,13 @@ from aurora_lab.programs.cluster import (
     known_cluster,
     own_cluster,
 )
-from aurora_lab.programs.drill import report
-from aurora_lab.programs.drill.findings import Limits, Outcome
-from aurora_lab.programs.drill.incidents import INCIDENTS
-from aurora_lab.programs.drill.program import Program
-from aurora_lab.programs.drill.run import Drill, DrillError
-from aurora_lab.programs.names import found_by_name
-from aurora_lab.programs.settings import FOR_PEOPLE, environment
-from aurora_lab.region.outside import client
-from aurora_lab.runtime.environment import isolated
+from aurora_lab.testing.drill import report
+from aurora_lab.testing.drill.findings import Limits, Outcome
+from aurora_lab.testing.drill.incidents import INCIDENTS
+from aurora_lab.testing.drill.program import Program
+from aurora_lab.testing.drill.run import Drill, DrillError
+from aurora_lab.testing.names import found_by_name
+from aurora_lab.testing.settings import FOR_PEOPLE, environment
 
 NAMES = tuple(incident.name for incident in INCIDENTS)
 READERS, DATABASE = 2, "app"

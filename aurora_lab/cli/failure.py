@@ -20,8 +20,8 @@ from types import SimpleNamespace
 
 import click
 
-from aurora_lab.region.home import default_home
-from aurora_lab.runtime.disk import FULL
+from aurora_lab.emulator.controlplane.home import default_home
+from aurora_lab.emulator.runtime.disk import FULL
 
 READ_ONLY = frozenset({errno.EACCES, errno.EPERM, errno.EROFS})
 

@@ -15,76 +15,115 @@ from aurora_lab.cli import small_install, typed
 from aurora_lab.cli.encoding import never_fail_to_print
 from aurora_lab.cli.failure import CommandError, interruptible, keep_traceback, sentence_for
 from aurora_lab.cli.options import home_option
-from aurora_lab.runtime.environment import isolated
+from aurora_lab.emulator.runtime.environment import isolated
 
 COMMANDS = {
     "open": (
-        "learning.opening",
+        "aurora_lab.cli.learning.opening",
         "Start the region and open the lessons in JupyterLab (also: aurora-lab alone).",
     ),
-    "start": ("region.control", "Start the region."),
-    "stop": ("region.control", "Stop the region; its clusters and their data stay."),
+    "start": ("aurora_lab.cli.region.control", "Start the region."),
+    "stop": ("aurora_lab.cli.region.control", "Stop the region; its clusters and their data stay."),
     "status": (
-        "region.control",
+        "aurora_lab.cli.region.control",
         "Show clusters, instances, roles, lag, endpoints, memory and the lab clock.",
     ),
-    "map": ("region.tables", "Show the live map: who writes, where endpoints lead, storage nodes, events."),
-    "events": ("region.control", "List what happened to clusters and instances lately."),
+    "map": (
+        "aurora_lab.cli.region.tables",
+        "Show the live map: who writes, where endpoints lead, storage nodes, events.",
+    ),
+    "events": ("aurora_lab.cli.region.control", "List what happened to clusters and instances lately."),
     "fault": (
-        "region.faults",
+        "aurora_lab.cli.region.faults",
         "Break a storage node, an AZ, an instance or a network on purpose, and bring it back.",
     ),
-    "lag": ("region.faults", "Show or set how far readers are behind their writer."),
+    "lag": ("aurora_lab.cli.region.faults", "Show or set how far readers are behind their writer."),
     "bill": (
-        "region.billing",
+        "aurora_lab.cli.region.billing",
         "Price what a cluster has done, or a plan: Standard, I/O-Optimized, RDS and DSQL.",
     ),
-    "logs": ("region.logs", "Show the region's log, or the log of an instance's server."),
-    "env": ("region.connect", "Print shell lines that lead AWS clients and psql to the region."),
-    "psql": ("region.connect", "Connect to a cluster with psql."),
-    "mysql": ("region.connect", "Connect to an Aurora MySQL cluster with mysql."),
+    "logs": ("aurora_lab.cli.region.logs", "Show the region's log, or the log of an instance's server."),
+    "env": (
+        "aurora_lab.cli.region.connect",
+        "Print shell lines that lead AWS clients and psql to the region.",
+    ),
+    "psql": ("aurora_lab.cli.region.connect", "Connect to a cluster with psql."),
+    "mysql": ("aurora_lab.cli.region.connect", "Connect to an Aurora MySQL cluster with mysql."),
     "hosts": (
-        "region.connect",
+        "aurora_lab.cli.region.connect",
         "Print the endpoints for the hosts file, which some drivers need, or install them.",
     ),
-    "doctor": ("region.doctor", "Say what this machine has and lacks, and what to do."),
-    "watch": ("learning.watching", "Check a lesson at each save, with keys for hints, solutions and more."),
-    "progress": ("learning.progressing", "Show what is done of each lesson."),
-    "points": ("learning.points", "Would this get the points? Run your notebook as a grader would."),
-    "review": ("learning.progressing", "Answer the questions that come back: a few at a time, two minutes."),
+    "doctor": ("aurora_lab.cli.region.doctor", "Say what this machine has and lacks, and what to do."),
+    "watch": (
+        "aurora_lab.cli.learning.watching",
+        "Check a lesson at each save, with keys for hints, solutions and more.",
+    ),
+    "progress": ("aurora_lab.cli.learning.progressing", "Show what is done of each lesson."),
+    "points": (
+        "aurora_lab.cli.learning.points",
+        "Would this get the points? Run your notebook as a grader would.",
+    ),
+    "review": (
+        "aurora_lab.cli.learning.progressing",
+        "Answer the questions that come back: a few at a time, two minutes.",
+    ),
     "shift": (
-        "learning.shifting",
+        "aurora_lab.cli.learning.shifting",
         "Spend a night on call: five incidents that nobody has seen, and no hints.",
     ),
-    "class": ("teaching.classing", "For instructors: where everybody in a workshop is, and who is stuck."),
-    "facts": ("learning.facts", "Show a row of the fact table with its source, or find rows by words."),
-    "api": ("region.api", "List what of AWS's API is not here, or what becomes of an action's members."),
-    "reset": ("learning.resetting", "Start afresh: the whole region, or one lesson. Nothing is deleted."),
-    "checkpoint": ("learning.resetting", "Bring the region and your notebook to the start of a lesson."),
+    "class": (
+        "aurora_lab.cli.teaching.classing",
+        "For instructors: where everybody in a workshop is, and who is stuck.",
+    ),
+    "facts": (
+        "aurora_lab.cli.learning.facts",
+        "Show a row of the fact table with its source, or find rows by words.",
+    ),
+    "api": (
+        "aurora_lab.cli.region.api",
+        "List what of AWS's API is not here, or what becomes of an action's members.",
+    ),
+    "reset": (
+        "aurora_lab.cli.learning.resetting",
+        "Start afresh: the whole region, or one lesson. Nothing is deleted.",
+    ),
+    "checkpoint": (
+        "aurora_lab.cli.learning.resetting",
+        "Bring the region and your notebook to the start of a lesson.",
+    ),
     "serve": (
-        "teaching.serving",
+        "aurora_lab.cli.teaching.serving",
         "Serve one learner's region and JupyterLab, for a container or a JupyterHub.",
     ),
     "build": (
-        "teaching.building",
+        "aurora_lab.cli.teaching.building",
         "Build the lessons' notebooks from their sources (for those who write them).",
     ),
     "notes": (
-        "teaching.building",
+        "aurora_lab.cli.teaching.building",
         "Print the instructor's notes of a lesson: timing, answers, known mistakes.",
     ),
-    "handout": ("teaching.building", "Copy the course without its solutions, for a class that is graded."),
+    "handout": (
+        "aurora_lab.cli.teaching.building",
+        "Copy the course without its solutions, for a class that is graded.",
+    ),
     "aws": (
-        "region.aws",
+        "aurora_lab.cli.region.aws",
         "Use a real AWS account for optional cells: look at it, see prices, remove everything.",
     ),
-    "grade": ("teaching.grading", "Grade notebooks, each in a fresh region and kept apart."),
-    "drill": ("drill", "Break a cluster while your own program writes to it, and see how it takes that."),
+    "grade": ("aurora_lab.cli.teaching.grading", "Grade notebooks, each in a fresh region and kept apart."),
+    "drill": (
+        "aurora_lab.cli.drill",
+        "Break a cluster while your own program writes to it, and see how it takes that.",
+    ),
     "torture": (
-        "torture.command",
+        "aurora_lab.cli.torture.command",
         "Break a cluster under load, again and again, and see that nothing is lost.",
     ),
-    "bench": ("bench.command", "Measure the lab on this machine, each figure against its floor."),
+    "bench": (
+        "aurora_lab.cli.bench.command",
+        "Measure the lab on this machine, each figure against its floor.",
+    ),
 }
 """Name, module in this folder, and one line of help. A module is imported when its command is used."""
 
@@ -106,7 +145,7 @@ class AuroraLab(click.Group):
             return None
         if self._lacks(cmd_name):
             raise CommandError(small_install.advice())
-        module = importlib.import_module(f"aurora_lab.cli.{COMMANDS[cmd_name][0]}")
+        module = importlib.import_module(COMMANDS[cmd_name][0])
         command = getattr(module, f"{cmd_name}_command")
         assert isinstance(command, click.Command)
         return command
@@ -207,7 +246,7 @@ def _fail(prog_name: str, sentence: str, code: int = 1) -> NoReturn:
 def _show_version(ctx: click.Context, _parameter: click.Parameter, wanted: bool) -> None:
     """Like click's, but reads the package's source only if the version is asked for."""
     if wanted and not ctx.resilient_parsing:
-        from aurora_lab.region.outside.release import version  # noqa: PLC0415
+        from aurora_lab.emulator.controlplane.release import version  # noqa: PLC0415
 
         click.echo(f"aurora-lab, version {version()}")
         ctx.exit()

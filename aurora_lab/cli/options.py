@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 
 import click
 
-from aurora_lab.region.state.clock import DEFAULT_SCALE, MAX_SCALE, MIN_SCALE
+from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE, MAX_SCALE, MIN_SCALE
 
 F = TypeVar("F", bound=Callable[..., Any])
 RUNTIMES = ("auto", "embedded", "containers")

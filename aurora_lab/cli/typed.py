@@ -14,7 +14,7 @@ from pathlib import Path
 import click
 
 import aurora_lab
-from aurora_lab.region.outside.environment import SAVED
+from aurora_lab.emulator.client.environment import SAVED
 
 NAME = "aurora-lab"
 _COMMAND = re.compile(rf"(?<=`){NAME}(?=[ `])|(?<![\w/-]){NAME}(?= env\b)")

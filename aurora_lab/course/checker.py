@@ -28,9 +28,9 @@ from typing import IO, Any
 from aurora_lab.course.exercises import Evidence, Exercise, Lesson, Mistake, Passed, load_lesson
 from aurora_lab.course.places import CourseError, find_places
 from aurora_lab.course.region_view import RegionGoneError, RegionView, SqlError
-from aurora_lab.region.home import Home, default_home
-from aurora_lab.runtime.environment import PYTHON, internal
-from aurora_lab.runtime.patience import Patience, crowd
+from aurora_lab.emulator.controlplane.home import Home, default_home
+from aurora_lab.emulator.runtime.environment import PYTHON, internal
+from aurora_lab.emulator.runtime.patience import Patience, crowd
 
 SECONDS = 60.0
 """The limit for a check, on a quiet machine."""

@@ -17,8 +17,8 @@ import boto3  # type: ignore[import-untyped]
 from botocore.exceptions import BotoCoreError, ClientError
 
 from aurora_lab.course import notebooks
+from aurora_lab.course.answers import restore
 from aurora_lab.course.exercises import Lesson
-from aurora_lab.course.grading.restore import restore
 from aurora_lab.course.notebooks import Notebook, NotebookError
 from aurora_lab.course.places import CourseError, Places
 from aurora_lab.course.plaintext import Runner

@@ -15,11 +15,11 @@ from itertools import zip_longest
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.course.night.record import Night, lately
 from aurora_lab.course.places import Entry, find_places, read_catalog
 from aurora_lab.course.progress import LessonRecord
-from aurora_lab.region.home import Home
-from aurora_lab.region.outside.client import RegionError, stop
+from aurora_lab.course.shift.record import Night, lately
+from aurora_lab.emulator.client.client import RegionError, stop
+from aurora_lab.emulator.controlplane.home import Home
 
 REGION = "region"
 """The region's folder in a learner's folder."""

@@ -8,7 +8,7 @@ from typing import Any
 from IPython.core.inputtransformer2 import SystemAssign
 
 from aurora_lab.course.short_errors import shorten
-from aurora_lab.view.plots import follow_theme
+from aurora_lab.course.views.plots import follow_theme
 
 
 def prepare(shell: Any) -> None:

@@ -6,9 +6,9 @@ import os
 import sys
 from collections.abc import MutableMapping
 
-from aurora_lab.region.home import DUMMY_KEY
-from aurora_lab.region.outside.environment import Change, for_notebook, is_connected, offline
-from aurora_lab.runtime.environment import replace
+from aurora_lab.emulator.client.environment import Change, for_notebook, is_connected, offline
+from aurora_lab.emulator.controlplane.home import DUMMY_KEY
+from aurora_lab.emulator.runtime.environment import replace
 
 
 def disconnect_from_account(environ: MutableMapping[str, str]) -> None:

@@ -20,7 +20,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.runtime.environment import NO_DOTFILES
+from aurora_lab.emulator.runtime.environment import NO_DOTFILES
 
 CHECK_CALL = re.compile(r"""\blab\.check\(\s*["']\d\d\.\d+["']""")
 LARGEST_BYTES = 20_000_000

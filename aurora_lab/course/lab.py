@@ -1,7 +1,7 @@
 """The notebook's side of the course: `from aurora_lab import lab`.
 
 Importing it leads this kernel to the local region (and starts the region where none runs). Most methods show
-a card, and none of those raises at a learner. `lab.cluster(…)` and the experiments are in `stages/`.
+a card, and none of those raises at a learner. `lab.cluster(…)` and the experiments are in `scenarios/`.
 """
 
 from __future__ import annotations
@@ -15,29 +15,29 @@ from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from aurora_lab.course.aws.cells import RealAws, RealAwsCells, to_stdout
-from aurora_lab.course.aws.plan import BUDGET, HOURS
-from aurora_lab.course.aws.session import REGION, RealAwsError, real_session
 from aurora_lab.course.cards import Card, Mood, ShownCard, not_yours, passing
 from aurora_lab.course.checker import CHECK_BROKE, REGION_GONE, Checker, CheckerGoneError
 from aurora_lab.course.facts import UnknownFactError, facts
 from aurora_lab.course.places import CourseError, Entry, find_places, read_catalog
 from aurora_lab.course.progress import LessonRecord, NotPlainError, Progress, how_far, plain, progress_card
+from aurora_lab.course.real_aws.cells import RealAws, RealAwsCells, to_stdout
+from aurora_lab.course.real_aws.plan import BUDGET, HOURS
+from aurora_lab.course.real_aws.session import REGION, RealAwsError, real_session
 from aurora_lab.course.region_view import DNS_TTL_SECONDS
 from aurora_lab.course.resume import by_checkpoint, resume
 from aurora_lab.course.review import ask_here, solved
-from aurora_lab.course.stages.all import ExperimentCluster
-from aurora_lab.course.stages.drill import drill_cell
-from aurora_lab.course.stages.errands import Errands, MySqlErrands
-from aurora_lab.course.stages.incidents import cause
+from aurora_lab.course.scenarios.all import ExperimentCluster
+from aurora_lab.course.scenarios.drill import drill_cell
+from aurora_lab.course.scenarios.errands import Errands, MySqlErrands
+from aurora_lab.course.scenarios.incidents import cause
 from aurora_lab.course.surroundings import enter_region, say
-from aurora_lab.region.home import Home, default_home
-from aurora_lab.region.outside import client
-from aurora_lab.region.outside.client import RegionError
-from aurora_lab.view.live_map import LiveMap, LiveMaps
+from aurora_lab.course.views.live_map import LiveMap, LiveMaps
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.client.client import RegionError
+from aurora_lab.emulator.controlplane.home import Home, default_home
 
 if TYPE_CHECKING:
-    from aurora_lab.view.bill_picture import ClusterBill
+    from aurora_lab.course.views.bill_picture import ClusterBill
 
 RAISE_VARIABLE = "AURORA_LAB_CHECKS"
 """If it's `raise`, failed checks raise an exception, for tools that notice nothing else, such as nbgrader."""
@@ -186,9 +186,9 @@ class Lab(Errands, MySqlErrands):
     def bill(self, cluster: str, since: datetime | None = None) -> ClusterBill | Card:
         """What a cluster has done, since a moment or since it was made, at AWS's prices; as `aurora-lab bill`."""
         # A kernel that asks for no bill starts sooner.
+        from aurora_lab.course.views.bill_picture import cluster_bill  # noqa: PLC0415
+        from aurora_lab.emulator.client.metered import UnknownClusterError  # noqa: PLC0415
         from aurora_lab.models.price_book import PriceBookError, price_book  # noqa: PLC0415
-        from aurora_lab.region.outside.metered import UnknownClusterError  # noqa: PLC0415
-        from aurora_lab.view.bill_picture import cluster_bill  # noqa: PLC0415
 
         try:
             return cluster_bill(self._home, cluster, price_book(), since=since)

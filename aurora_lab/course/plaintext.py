@@ -21,9 +21,9 @@ from nbval.kernel import CURRENT_ENV_KERNEL_NAME, start_new_kernel  # type: igno
 from aurora_lab.course import notebooks
 from aurora_lab.course.notebooks import Notebook
 from aurora_lab.course.source import GIVEN, REAL_AWS, ROLES
-from aurora_lab.runtime.environment import for_jupyter
-from aurora_lab.runtime.patience import Patience
-from aurora_lab.view.live_map import VARIABLE
+from aurora_lab.course.views.live_map import VARIABLE
+from aurora_lab.emulator.runtime.environment import for_jupyter
+from aurora_lab.emulator.runtime.patience import Patience
 
 MARKS = {role: mark for mark, role in ROLES.items()}
 HEAD = """\

@@ -29,8 +29,8 @@ from filelock import FileLock
 
 from aurora_lab.course.cards import Card, Mood
 from aurora_lab.course.places import Entry
-from aurora_lab.region.home import Home
-from aurora_lab.region.state.clock import timestamp
+from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.emulator.controlplane.state.clock import timestamp
 
 PROGRESS = "progress.txt"
 HEAD = "# What you have solved in aurora-lab. Lines are added; delete one to have it open again.\n"

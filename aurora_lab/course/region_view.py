@@ -24,10 +24,10 @@ import psycopg
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
-from aurora_lab.endpoints.names import EndpointKind, dsql_endpoint, parse
-from aurora_lab.region.home import DUMMY_KEY, DUMMY_SECRET, TOKEN_HEADER, Home, RegionInfo
-from aurora_lab.region.outside.client import RegionError
-from aurora_lab.region.outside.metered import CloudWatch, Metered, UnknownClusterError, meter
+from aurora_lab.emulator.client.client import RegionError
+from aurora_lab.emulator.client.metered import CloudWatch, Metered, UnknownClusterError, meter
+from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET, TOKEN_HEADER, Home, RegionInfo
+from aurora_lab.emulator.endpoints.names import EndpointKind, dsql_endpoint, parse
 
 Document = dict[str, Any]
 Row = tuple[Any, ...]

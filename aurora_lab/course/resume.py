@@ -17,7 +17,7 @@ from aurora_lab.course import notebooks
 from aurora_lab.course.cards import Card, Mood
 from aurora_lab.course.places import CourseError, find_places
 from aurora_lab.course.progress import LessonRecord
-from aurora_lab.region.home import Home
+from aurora_lab.emulator.controlplane.home import Home
 
 HARMLESS = re.compile(
     r"boto3\.client|os\.environ\.(update|get)|lab\.(cluster|minute|dns_ttl)|re\.compile|json\.loads|ConnectionPool|create_engine"

@@ -18,8 +18,6 @@ from urllib.parse import quote
 from aurora_lab.course import notebooks
 from aurora_lab.course.cards import Card, Mood
 from aurora_lab.course.exercises import Prediction, load_lesson
-from aurora_lab.course.night.incidents import LESSONS
-from aurora_lab.course.night.record import Night, lately
 from aurora_lab.course.notebooks import mark, read
 from aurora_lab.course.places import (
     HOME_PAGE,
@@ -35,7 +33,9 @@ from aurora_lab.course.progress import (
     Progress,
     following,
 )
-from aurora_lab.region.home import Home
+from aurora_lab.course.shift.incidents import LESSONS
+from aurora_lab.course.shift.record import Night, lately
+from aurora_lab.emulator.controlplane.home import Home
 
 AT_ONCE = 5
 """Nobody is asked more at a time."""

@@ -8,15 +8,15 @@ from collections.abc import MutableMapping
 from pathlib import Path
 
 from aurora_lab.course.kernel_environment import apply, disconnect_from_account
-from aurora_lab.programs.local_names import answer_names
-from aurora_lab.region.home import Home, RegionInfo
-from aurora_lab.region.outside import client
-from aurora_lab.region.outside.client import Age
-from aurora_lab.region.outside.environment import enter
-from aurora_lab.region.outside.launchers import lead_aws_cli
-from aurora_lab.runtime.base import RuntimeUnavailableError
-from aurora_lab.runtime.binaries import client_bin
-from aurora_lab.runtime.environment import Audience
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.client.client import Age
+from aurora_lab.emulator.client.environment import enter
+from aurora_lab.emulator.client.launchers import lead_aws_cli
+from aurora_lab.emulator.controlplane.home import Home, RegionInfo
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.binaries import client_bin
+from aurora_lab.emulator.runtime.environment import Audience
+from aurora_lab.testing.local_names import answer_names
 
 IN_USE = (
     "The region still runs with an earlier aurora-lab, since clients are connected to it: new lessons may fail. "

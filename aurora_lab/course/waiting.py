@@ -7,8 +7,8 @@ from datetime import UTC, datetime
 from time import monotonic, sleep
 from typing import Any
 
-from aurora_lab.course.aws.cells import to_stdout
-from aurora_lab.runtime.patience import Patience
+from aurora_lab.course.real_aws.cells import to_stdout
+from aurora_lab.emulator.runtime.patience import Patience
 
 Sign = Callable[[], Hashable]
 

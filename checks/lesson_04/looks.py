@@ -3,11 +3,11 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
 
-from aurora_lab.cluster.quorum import NAMES
 from aurora_lab.course.exercises import Evidence, Mistake, need
 from aurora_lab.course.region_view import RegionView
+from aurora_lab.emulator.dataplane.quorum import NAMES
+from aurora_lab.emulator.runtime.patience import wait_until
 from aurora_lab.models.quorum import AURORA
-from aurora_lab.runtime.patience import wait_until
 
 from ..looks import cluster_of, holds, numbers, rows_of, writer_of
 

@@ -2,8 +2,8 @@ from collections import Counter
 
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import Document, RegionView
+from aurora_lab.emulator.controlplane.metadata.engines import SERVERLESS
 from aurora_lab.models.billing import ClusterUsage
-from aurora_lab.region.records.engines import SERVERLESS
 
 from ..looks import cluster_of, names
 from .looks import (

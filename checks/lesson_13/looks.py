@@ -10,10 +10,10 @@ from typing import Any
 
 from aurora_lab.course.exercises import Evidence, Mistake, need
 from aurora_lab.course.region_view import RegionView
+from aurora_lab.emulator.controlplane.metadata.engines import SERVERLESS, instance_class
 from aurora_lab.models.billing import ClusterUsage, Curve, bill
 from aurora_lab.models.plan import PlanError, read_plan
 from aurora_lab.models.price_book import PriceBookError, price_book
-from aurora_lab.region.records.engines import SERVERLESS, instance_class
 
 from ..looks import cluster_of, moment, rows_of, writer_of
 

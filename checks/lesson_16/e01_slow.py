@@ -1,6 +1,6 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.course.stages.lesson_16 import BUILT, LOOKUPS
+from aurora_lab.course.scenarios.lesson_16 import BUILT, LOOKUPS
 
 from .looks import ask, named, nobody_harmed, same_server, the_incident
 

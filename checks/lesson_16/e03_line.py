@@ -2,7 +2,7 @@ import time
 
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.course.stages.lesson_16 import PAID_LATE, TILLS
+from aurora_lab.course.scenarios.lesson_16 import PAID_LATE, TILLS
 
 from .looks import (
     LOOK_SECONDS,

@@ -7,7 +7,7 @@ from datetime import datetime
 
 from aurora_lab.course.exercises import Copied, Evidence, Mistake, need
 from aurora_lab.course.region_view import RegionView, Row
-from aurora_lab.course.stages.lesson_16 import INCIDENTS, MIGRATION, USERS, culprit
+from aurora_lab.course.scenarios.lesson_16 import INCIDENTS, MIGRATION, USERS, culprit
 
 from ..looks import alone, cluster_of, meant, moment, names, rows_of, running_writer
 

@@ -15,16 +15,12 @@ from typing import Any
 import pytest
 from hypothesis import HealthCheck, settings
 
-import first_imports
-import left_out
-import read_once
-import shares
-import side_by_side
-from aurora_lab.runtime.base import Runtime, RuntimeUnavailableError
-from aurora_lab.runtime.select import choose
-from aws_programs import version_2
-from local_region import remove_template
-from server_place import server_place
+from aurora_lab.emulator.runtime.base import Runtime, RuntimeUnavailableError
+from aurora_lab.emulator.runtime.select import choose
+from support import first_imports, left_out, read_once, shares, side_by_side
+from support.aws_programs import version_2
+from support.local_region import remove_template
+from support.server_place import server_place
 
 SECONDS = 300
 """What a test may take, unless its mark `timeout` says more."""

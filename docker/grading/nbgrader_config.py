@@ -10,9 +10,9 @@ from contextlib import ExitStack
 from nbgrader.preprocessors import Execute
 
 from aurora_lab.course.checker import CHECK_FAILED_ITSELF
-from aurora_lab.course.grading.forked import sharing
-from aurora_lab.course.grading.fresh_region import fresh_region
-from aurora_lab.runtime.environment import using
+from aurora_lab.emulator.runtime.environment import using
+from aurora_lab.grader.forked import sharing
+from aurora_lab.grader.fresh_region import fresh_region
 
 c = get_config()  # noqa: F821 - nbgrader's
 at_the_end = ExitStack()

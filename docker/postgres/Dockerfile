@@ -3,7 +3,7 @@
 #   docker build -t aurora-lab/postgres:17 docker/postgres
 #
 # On Linux this is not needed: `aurora-lab start --runtime containers` makes the image from the PostgreSQL
-# that is installed with the package, in seconds and without a registry (aurora_lab/runtime/image.py).
+# that is installed with the package, in seconds and without a registry (aurora_lab/emulator/runtime/image.py).
 # For clusters of another major version: `--build-arg MAJOR=18`, and `:18` in the name.
 ARG MAJOR=17
 ARG BASE=postgres:${MAJOR}-bookworm

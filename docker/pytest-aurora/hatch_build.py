@@ -29,7 +29,7 @@ class Package(BuildHookInterface):
             included |= {str(file): f"region/{file.name}" for file in files}
             return
         (wheel,) = WheelBuilder(str(region)).build(directory=self._folder, versions=["standard"])
-        source = (top / "aurora_lab/programs/fixtures").glob("*.py")
+        source = (top / "aurora_lab/testing/fixtures").glob("*.py")
         files = [*source, Path(wheel), top / "aurora_lab/py.typed", top / "LICENSE"]
         included |= {str(file): f"pytest_aurora/{file.name}" for file in files}
 

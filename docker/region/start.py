@@ -22,14 +22,14 @@ import click
 import psycopg
 from psycopg import sql
 
-from aurora_lab.endpoints import names
-from aurora_lab.programs.cluster import READY_SECONDS, Login, ProgramCluster, parameter_group
-from aurora_lab.region.home import DEFAULT_REGION, DUMMY_KEY, DUMMY_SECRET, Home
-from aurora_lab.region.outside import client
-from aurora_lab.region.resources.documents import REGION
-from aurora_lab.region.state.region_state import load_identity
-from aurora_lab.region.store import Store
-from aurora_lab.runtime.patience import until
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.home import DEFAULT_REGION, DUMMY_KEY, DUMMY_SECRET, Home
+from aurora_lab.emulator.controlplane.resources.documents import REGION
+from aurora_lab.emulator.controlplane.state.region_state import load_identity
+from aurora_lab.emulator.controlplane.store import Store
+from aurora_lab.emulator.endpoints import names
+from aurora_lab.emulator.runtime.patience import until
+from aurora_lab.testing.cluster import READY_SECONDS, Login, ProgramCluster, parameter_group
 
 API_PORT, WRITER_PORT, READER_PORT = 4566, 5432, 5433
 DNS_ID = "clocalregion"

@@ -26,7 +26,7 @@ RUN python3 -m venv /tmp/uv \
     && UV_PROJECT_ENVIRONMENT=/opt/aurora-lab UV_PYTHON_DOWNLOADS=never /tmp/uv/bin/uv sync \
         --no-cache --no-default-groups --group workshop --no-editable --compile-bytecode --python "$(command -v python3)" \
     # PostgreSQL, MySQL and PostGIS in every version: the image has no installer, and may have no network.
-    && UV=/tmp/uv/bin/uv UV_CACHE_DIR=/tmp/uv/cache /opt/aurora-lab/bin/python -m aurora_lab.runtime.prefetch \
+    && UV=/tmp/uv/bin/uv UV_CACHE_DIR=/tmp/uv/cache /opt/aurora-lab/bin/python -m aurora_lab.emulator.runtime.prefetch \
     && rm -rf /tmp/uv /tmp/source
 
 ENV PATH=/opt/aurora-lab/bin:$PATH LANG=C.UTF-8 SHELL=/bin/bash

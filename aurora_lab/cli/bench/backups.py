@@ -14,9 +14,9 @@ from time import monotonic, sleep
 from typing import TYPE_CHECKING, Any
 
 from aurora_lab.cli.bench.region import MEBIBYTE, ROUNDS, Row, seconds_of
-from aurora_lab.programs.cluster import ProgramCluster
-from aurora_lab.runtime.files import ServerFiles, ServerUser, shares_blocks
-from aurora_lab.runtime.patience import until
+from aurora_lab.emulator.runtime.files import ServerFiles, ServerUser, shares_blocks
+from aurora_lab.emulator.runtime.patience import until
+from aurora_lab.testing.cluster import ProgramCluster
 
 if TYPE_CHECKING:
     from aurora_lab.cli.bench.region import Bench

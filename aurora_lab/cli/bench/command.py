@@ -13,7 +13,7 @@ from rich.console import Console
 from aurora_lab.cli.bench import backups, driver, proportion, proxies, sql, upgrades, volume
 from aurora_lab.cli.bench.region import MEBIBYTE, Bench, JsonReport, Row, TableReport, compared
 from aurora_lab.cli.options import home_option
-from aurora_lab.programs.own_region import own_home
+from aurora_lab.testing.own_region import own_home
 
 WHAT = ("lab", "grade")
 PARTS = (

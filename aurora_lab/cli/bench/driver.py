@@ -14,10 +14,10 @@ from typing import TYPE_CHECKING, Any
 
 from aurora_lab.cli.bench.region import PASSWORD, USER
 from aurora_lab.cli.bench.sql import GAP_SECONDS, WARM_SECONDS, fail_over, median_gap
-from aurora_lab.programs.cluster import ProgramCluster
-from aurora_lab.programs.own_region import way_to
-from aurora_lab.programs.pulse import Pulse, Session, longest_gap
-from aurora_lab.runtime.patience import until, wait_until
+from aurora_lab.emulator.runtime.patience import until, wait_until
+from aurora_lab.testing.cluster import ProgramCluster
+from aurora_lab.testing.own_region import way_to
+from aurora_lab.testing.pulse import Pulse, Session, longest_gap
 
 if TYPE_CHECKING:
     from aurora_lab.cli.bench.region import Bench

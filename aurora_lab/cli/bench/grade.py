@@ -30,12 +30,12 @@ from rich.console import Console
 from rich.table import Table
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.grading.forked import compile_packages, sharing
-from aurora_lab.course.grading.fresh_region import GRADING_SCALE, fresh_region
-from aurora_lab.course.grading.grade import Options
-from aurora_lab.course.grading.many import at_a_time, grade_class
 from aurora_lab.course.lab import RAISE_VARIABLE
 from aurora_lab.course.places import find_places
+from aurora_lab.grader.forked import compile_packages, sharing
+from aurora_lab.grader.fresh_region import GRADING_SCALE, fresh_region
+from aurora_lab.grader.grade import Options
+from aurora_lab.grader.many import at_a_time, grade_class
 
 LESSON = "05"
 SUBMISSIONS = 20

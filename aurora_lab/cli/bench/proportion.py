@@ -13,13 +13,13 @@ import psutil
 
 from aurora_lab.cli.bench.region import MEBIBYTE, ROUNDS, Row
 from aurora_lab.cli.bench.sql import fail_over
-from aurora_lab.programs.own_region import info_of
-from aurora_lab.runtime.patience import until
-from aurora_lab.runtime.processes import command_line, cpu_seconds, family, setting_argument
+from aurora_lab.emulator.runtime.patience import until
+from aurora_lab.emulator.runtime.processes import command_line, cpu_seconds, family, setting_argument
+from aurora_lab.testing.own_region import info_of
 
 if TYPE_CHECKING:
     from aurora_lab.cli.bench.region import Bench
-    from aurora_lab.programs.cluster import ProgramCluster
+    from aurora_lab.testing.cluster import ProgramCluster
 
 FEW_READERS, MOST_READERS = 4, 15
 WAYS = ("planned", "killed")

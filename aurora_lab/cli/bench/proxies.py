@@ -17,9 +17,9 @@ import psycopg
 
 from aurora_lab.cli.bench.region import DEADLINE_SECONDS, PASSWORD, USER, Row, until_answer
 from aurora_lab.cli.bench.sql import Login, failover_gap, login, pgbench, rate, ways
-from aurora_lab.programs.cluster import ProgramCluster
-from aurora_lab.programs.own_region import aws
-from aurora_lab.runtime.ports import free_server_port
+from aurora_lab.emulator.runtime.ports import free_server_port
+from aurora_lab.testing.cluster import ProgramCluster
+from aurora_lab.testing.own_region import aws
 
 if TYPE_CHECKING:
     from aurora_lab.cli.bench.region import Bench

@@ -21,13 +21,13 @@ from jupyter_client.manager import KernelManager
 from rich.console import Console
 from rich.text import Text
 
-from aurora_lab.programs.cluster import CLASS, Login, ProgramCluster
-from aurora_lab.programs.own_region import aws, info_of
-from aurora_lab.region.home import Home
-from aurora_lab.region.outside import client
-from aurora_lab.runtime import processes
-from aurora_lab.runtime.environment import for_jupyter
-from aurora_lab.runtime.patience import until
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.emulator.runtime import processes
+from aurora_lab.emulator.runtime.environment import for_jupyter
+from aurora_lab.emulator.runtime.patience import until
+from aurora_lab.testing.cluster import CLASS, Login, ProgramCluster
+from aurora_lab.testing.own_region import aws, info_of
 
 USER, PASSWORD = "bench", "bench-mark-1"
 DEADLINE_SECONDS = 60.0

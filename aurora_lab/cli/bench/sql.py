@@ -18,19 +18,19 @@ from typing import TYPE_CHECKING, Any
 import psycopg
 
 from aurora_lab.cli.bench.region import PASSWORD, USER, Bench, Row
-from aurora_lab.endpoints.addresses import Door
-from aurora_lab.programs.cluster import ProgramCluster, create
-from aurora_lab.programs.drill.findings import Limits
-from aurora_lab.programs.drill.incidents import INCIDENTS
-from aurora_lab.programs.drill.program import Program
-from aurora_lab.programs.drill.run import Drill
-from aurora_lab.programs.names import found_by_name
-from aurora_lab.programs.own_region import info_of, way_to
-from aurora_lab.programs.pulse import Pulse, Session
-from aurora_lab.programs.settings import environment
-from aurora_lab.region.outside import client
-from aurora_lab.runtime.binaries import client_bin
-from aurora_lab.runtime.patience import wait_until
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.endpoints.addresses import Door
+from aurora_lab.emulator.runtime.binaries import client_bin
+from aurora_lab.emulator.runtime.patience import wait_until
+from aurora_lab.testing.cluster import ProgramCluster, create
+from aurora_lab.testing.drill.findings import Limits
+from aurora_lab.testing.drill.incidents import INCIDENTS
+from aurora_lab.testing.drill.program import Program
+from aurora_lab.testing.drill.run import Drill
+from aurora_lab.testing.names import found_by_name
+from aurora_lab.testing.own_region import info_of, way_to
+from aurora_lab.testing.pulse import Pulse, Session
+from aurora_lab.testing.settings import environment
 
 if TYPE_CHECKING:
     from aurora_lab.cli.bench.region import Bench

@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, Any
 
 from aurora_lab.cli.bench.region import Row, seconds_of
 from aurora_lab.cli.bench.sql import gap_of, login, pgbench, ways
-from aurora_lab.programs.cluster import ProgramCluster
-from aurora_lab.runtime.base import ServerSpec
-from aurora_lab.runtime.embedded import EmbeddedRuntime
-from aurora_lab.runtime.patience import until
-from aurora_lab.runtime.ports import free_server_port
-from aurora_lab.runtime.versions import binaries_of
+from aurora_lab.emulator.runtime.base import ServerSpec
+from aurora_lab.emulator.runtime.embedded import EmbeddedRuntime
+from aurora_lab.emulator.runtime.patience import until
+from aurora_lab.emulator.runtime.ports import free_server_port
+from aurora_lab.emulator.runtime.versions import binaries_of
+from aurora_lab.testing.cluster import ProgramCluster
 
 if TYPE_CHECKING:
     from aurora_lab.cli.bench.region import Bench

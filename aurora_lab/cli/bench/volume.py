@@ -21,17 +21,17 @@ import psycopg
 
 from aurora_lab.cli.bench.region import seconds_of
 from aurora_lab.cli.bench.sql import Login, login, pgbench, rate, ways
-from aurora_lab.cluster.connections import connect
-from aurora_lab.cluster.quorum import NAMES, SYNCHRONOUS
-from aurora_lab.cluster.template import Template
-from aurora_lab.programs.cluster import ProgramCluster
-from aurora_lab.region.home import Home
-from aurora_lab.region.state.region_state import load_identity
-from aurora_lab.region.store import Store
-from aurora_lab.runtime.base import Program, ProgramSpec, Runtime, Server, ServerSpec
-from aurora_lab.runtime.patience import until
-from aurora_lab.runtime.ports import free_server_port
-from aurora_lab.runtime.select import choose
+from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.emulator.controlplane.state.region_state import load_identity
+from aurora_lab.emulator.controlplane.store import Store
+from aurora_lab.emulator.dataplane.connections import connect
+from aurora_lab.emulator.dataplane.quorum import NAMES, SYNCHRONOUS
+from aurora_lab.emulator.dataplane.template import Template
+from aurora_lab.emulator.runtime.base import Program, ProgramSpec, Runtime, Server, ServerSpec
+from aurora_lab.emulator.runtime.patience import until
+from aurora_lab.emulator.runtime.ports import free_server_port
+from aurora_lab.emulator.runtime.select import choose
+from aurora_lab.testing.cluster import ProgramCluster
 
 if TYPE_CHECKING:
     from aurora_lab.cli.bench.region import Bench

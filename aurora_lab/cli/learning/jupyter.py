@@ -30,7 +30,7 @@ import psutil
 from aurora_lab.cli import failure
 from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.learning import page_plugins
-from aurora_lab.region.outside.environment import program_folders
+from aurora_lab.emulator.client.environment import program_folders
 
 FIRST_PORT = 8888
 TRIES = 1000
@@ -253,7 +253,7 @@ def shared_arguments(session: Session, notebook: str | None, *more_extensions: s
         # It would start language servers that it finds on the machine and write files for them.
         "LanguageServerManager.autodetect": False,
         # A stored notebook shows the map as a picture: its widget is gone with the kernel.
-        "FileContentsManager.pre_save_hook": "aurora_lab.course.authoring.stored_map.before_save",
+        "FileContentsManager.pre_save_hook": "aurora_lab.course.views.stored_map.before_save",
         # Nothing is fetched from outside: no news, no look for updates, no list of extensions.
         "LabApp.news_url": None,
         "LabApp.check_for_updates_class": "jupyterlab.handlers.announcements.NeverCheckForUpdate",

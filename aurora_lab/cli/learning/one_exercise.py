@@ -19,7 +19,7 @@ from aurora_lab.course.alone import Alone, alone
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import Places
 from aurora_lab.course.plaintext import Runner
-from aurora_lab.runtime.patience import Patience, crowd
+from aurora_lab.emulator.runtime.patience import Patience, crowd
 
 CELL_SECONDS = 120.0
 READY_SECONDS = 60.0

@@ -19,9 +19,9 @@ from aurora_lab.cli.options import home_option, region_options, workspace_option
 from aurora_lab.cli.typed import say
 from aurora_lab.course.places import HOME_PAGE, Places, find_places, first_open, read_catalog
 from aurora_lab.course.progress import Progress
-from aurora_lab.region.home import Home
-from aurora_lab.runtime.disk import FULL
-from aurora_lab.runtime.environment import Audience, for_jupyter, replace
+from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.emulator.runtime.disk import FULL
+from aurora_lab.emulator.runtime.environment import Audience, for_jupyter, replace
 
 EXERCISE = r"\d\d?\.\d+"
 END = "JupyterLab has ended. The region goes on; stop it with `aurora-lab stop`."

@@ -16,22 +16,22 @@ from aurora_lab.cli.learning.watching import show
 from aurora_lab.cli.learning.workspace import chosen_workspace, find_lesson, list_lessons
 from aurora_lab.cli.options import home_option, workspace_option
 from aurora_lab.course import notebooks
+from aurora_lab.course.answers import changed_cells, lesson_of, night_of, restore, stored_output
 from aurora_lab.course.cards import Card, Mood
 from aurora_lab.course.exercises import Exercise, load_lesson
-from aurora_lab.course.grading.confinement import SandboxError
-from aurora_lab.course.grading.grade import Options, Result
-from aurora_lab.course.grading.items import BY_CHECKPOINT
-from aurora_lab.course.grading.lessons import breakdown, extras_of, name_mismatch
-from aurora_lab.course.grading.many import grade_class
-from aurora_lab.course.grading.report import title_of
-from aurora_lab.course.grading.restore import changed_cells, lesson_of, night_of, restore, stored_output
 from aurora_lab.course.notebooks import Notebook, NotebookError
 from aurora_lab.course.own_words import MARK, file_name, key_in, own_words
 from aurora_lab.course.places import Places, find_places
 from aurora_lab.course.plaintext import to_notebook
 from aurora_lab.course.progress import Progress
-from aurora_lab.region.outside.sweeping import sweep
-from aurora_lab.runtime import owned
+from aurora_lab.emulator.client.sweeping import sweep
+from aurora_lab.emulator.runtime import owned
+from aurora_lab.grader.confinement import SandboxError
+from aurora_lab.grader.grade import Options, Result
+from aurora_lab.grader.items import BY_CHECKPOINT
+from aurora_lab.grader.lessons import breakdown, extras_of, name_mismatch
+from aurora_lab.grader.many import grade_class
+from aurora_lab.grader.report import title_of
 
 OPTIONS = Options(sandbox="limits", solutions=False)
 """It's the learner's own code, so nothing has to be kept from it, and no container has to be fetched."""

@@ -11,11 +11,11 @@ from aurora_lab.cli import context
 from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.options import home_option
 from aurora_lab.course.cards import WIDTH, Card
-from aurora_lab.course.night.record import lately, marks
 from aurora_lab.course.places import find_places, read_catalog
 from aurora_lab.course.progress import Progress, progress_card
 from aurora_lab.course.review import ask
-from aurora_lab.region.home import Home
+from aurora_lab.course.shift.record import lately, marks
+from aurora_lab.emulator.controlplane.home import Home
 
 
 @click.command("progress")

@@ -20,9 +20,9 @@ from aurora_lab.cli.options import home_option, region_options, workspace_option
 from aurora_lab.cli.typed import say
 from aurora_lab.course.places import find_places
 from aurora_lab.course.progress import PROGRESS, LessonRecord, Progress
-from aurora_lab.region.home import Home
-from aurora_lab.region.outside import client
-from aurora_lab.region.outside.servers import end_servers
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.emulator.controlplane.orphans import end_servers
 
 
 @click.command("reset")

@@ -21,17 +21,17 @@ from aurora_lab.cli.learning.workspace import default_workspace
 from aurora_lab.cli.options import home_option
 from aurora_lab.cli.typed import as_typed, say
 from aurora_lab.course import notebooks, review
-from aurora_lab.course.night.cures import exports
-from aurora_lab.course.night.duty import Duty, Planned, plan, plan_again
-from aurora_lab.course.night.incidents import CAUSES
-from aurora_lab.course.night.notebook import CALLS, hand_in, login_of
-from aurora_lab.course.night.page import page
-from aurora_lab.course.night.record import NONE, Night, Outcome, last_night, lately
-from aurora_lab.course.night.shop import CLUSTER, DATABASE, PROGRAMS, Shop, new_cluster
 from aurora_lab.course.own_words import MARK, key_of_course, own_night
 from aurora_lab.course.places import find_places
-from aurora_lab.programs.cluster import ProgramCluster
-from aurora_lab.region.home import Home
+from aurora_lab.course.shift.cures import exports
+from aurora_lab.course.shift.duty import Duty, Planned, plan, plan_again
+from aurora_lab.course.shift.incidents import CAUSES
+from aurora_lab.course.shift.notebook import CALLS, hand_in, login_of
+from aurora_lab.course.shift.page import page
+from aurora_lab.course.shift.record import NONE, Night, Outcome, last_night, lately
+from aurora_lab.course.shift.shop import CLUSTER, DATABASE, PROGRAMS, Shop, new_cluster
+from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.testing.cluster import ProgramCluster
 
 LEAST_MINUTES, MINUTES = 3, 45
 

@@ -91,7 +91,7 @@ def find_lesson(course: Path, wanted: str) -> Lesson:
 
 
 MANIFEST = 1
-"""The format of a workspace's manifest. 1 is what every release has written so far; see `region/store.py`."""
+"""The format of a workspace's manifest. 1 is what every release has written so far; see `controlplane/store.py`."""
 
 
 class Workspace:

@@ -10,8 +10,8 @@ from botocore import xform_name
 
 from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.typed import say
-from aurora_lab.region.interfaces import PROVIDERS, Decided, members, operations
-from aurora_lab.region.parameters.effects import ONLY_RECORDED
+from aurora_lab.emulator.controlplane.interfaces import PROVIDERS, Decided, members, operations
+from aurora_lab.emulator.controlplane.parameters.effects import ONLY_RECORDED
 
 WIDTH = 100
 SETTING_PARAMETERS = ("ModifyDBClusterParameterGroup", "ModifyDBParameterGroup")

@@ -13,15 +13,15 @@ from aurora_lab.cli import context
 from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.options import F, home_option
 from aurora_lab.cli.typed import say
-from aurora_lab.course.aws.account import Looked
-from aurora_lab.course.aws.cells import ENGINE, RealAws, in_place_of_aws
-from aurora_lab.course.aws.free_plan import WHAT_IT_MEANS
-from aurora_lab.course.aws.plan import BUDGET, HOURS, Plan, lesson_plan
-from aurora_lab.course.aws.preflight import Findings
-from aurora_lab.course.aws.removal import SECONDS
-from aurora_lab.course.aws.session import REGION, CredentialsError, RealAwsError, real_session
-from aurora_lab.course.aws.things import TAG_KEY, TAG_VALUE
 from aurora_lab.course.places import find_places
+from aurora_lab.course.real_aws.account import Looked
+from aurora_lab.course.real_aws.cells import ENGINE, RealAws, in_place_of_aws
+from aurora_lab.course.real_aws.free_plan import WHAT_IT_MEANS
+from aurora_lab.course.real_aws.plan import BUDGET, HOURS, Plan, lesson_plan
+from aurora_lab.course.real_aws.preflight import Findings
+from aurora_lab.course.real_aws.removal import SECONDS
+from aurora_lab.course.real_aws.session import REGION, CredentialsError, RealAwsError, real_session
+from aurora_lab.course.real_aws.things import TAG_KEY, TAG_VALUE
 from aurora_lab.models.price_book import PriceBookError, as_toml
 
 NO_CREDENTIALS = 3

@@ -17,6 +17,7 @@ from rich.text import Text
 from aurora_lab.cli import context
 from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.options import home_option
+from aurora_lab.course.views.bill_picture import ios
 from aurora_lab.models.billing import (
     MONTH_HOURS,
     SECTIONS,
@@ -31,7 +32,6 @@ from aurora_lab.models.billing import (
 )
 from aurora_lab.models.plan import FORM, PlanError, read_plan
 from aurora_lab.models.price_book import PriceBook, PriceBookError, price_book, read_book
-from aurora_lab.view.bill_picture import ios
 
 if TYPE_CHECKING:
     from aurora_lab.models.billing import Bill
@@ -116,8 +116,8 @@ def _cluster(
     home = context.home()
     info = context.info(home)
     # Imported only if there is a region.
-    from aurora_lab.region.outside.metered import UnknownClusterError  # noqa: PLC0415
-    from aurora_lab.view.bill_picture import cluster_bill  # noqa: PLC0415
+    from aurora_lab.course.views.bill_picture import cluster_bill  # noqa: PLC0415
+    from aurora_lab.emulator.client.metered import UnknownClusterError  # noqa: PLC0415
 
     since, last = window
     hours = None if last is None else Fraction(last)
@@ -141,7 +141,7 @@ def _show(
     bills: Sequence[Bill], compared: BreakEven | None, as_json: bool, plot: Path | None, about: dict[str, Any]
 ) -> None:
     if plot is not None:
-        from aurora_lab.view.bill_picture import bill_svg  # noqa: PLC0415 - only for a picture
+        from aurora_lab.course.views.bill_picture import bill_svg  # noqa: PLC0415 - only for a picture
 
         try:
             plot.write_text(bill_svg(bills, compared), encoding="utf-8")

@@ -18,17 +18,17 @@ from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.options import home_option, one_region_option
 from aurora_lab.cli.typed import say
 from aurora_lab.course.surroundings import tools_folder
-from aurora_lab.endpoints import hosts_file
-from aurora_lab.programs import mysql_client
-from aurora_lab.region.dsql.access import new_token
-from aurora_lab.region.engines.known import engine_of
-from aurora_lab.region.home import Home, RegionInfo
-from aurora_lab.region.outside import client
-from aurora_lab.region.outside.client import endpoint_addresses
-from aurora_lab.region.outside.environment import Change, enter, leave
-from aurora_lab.region.outside.launchers import lead_aws_cli
-from aurora_lab.runtime.base import RuntimeUnavailableError
-from aurora_lab.runtime.environment import NO_DOTFILES, isolated
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.client.client import endpoint_addresses
+from aurora_lab.emulator.client.environment import Change, enter, leave
+from aurora_lab.emulator.client.launchers import lead_aws_cli
+from aurora_lab.emulator.controlplane.dsql.access import new_token
+from aurora_lab.emulator.controlplane.engines.known import engine_of
+from aurora_lab.emulator.controlplane.home import Home, RegionInfo
+from aurora_lab.emulator.endpoints import hosts_file
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.environment import NO_DOTFILES, isolated
+from aurora_lab.testing import mysql_client
 
 # Environment changes in each shell's syntax, quoted so that no value can run as a command.
 

@@ -12,10 +12,10 @@ from aurora_lab.cli import context
 from aurora_lab.cli.options import home_option, one_region_option, region_options
 from aurora_lab.cli.region.connect import USE, ancestors, detect
 from aurora_lab.cli.typed import say
-from aurora_lab.region.outside import client
-from aurora_lab.region.outside.launchers import lead_aws_cli
-from aurora_lab.region.outside.notices import take_notices
-from aurora_lab.region.state.clock import timestamp
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.client.launchers import lead_aws_cli
+from aurora_lab.emulator.controlplane.notices import take_notices
+from aurora_lab.emulator.controlplane.state.clock import timestamp
 
 
 @click.command("start")

@@ -29,12 +29,12 @@ from aurora_lab.cli.learning.workspace import default_workspace
 from aurora_lab.cli.options import home_option
 from aurora_lab.cli.typed import as_typed
 from aurora_lab.course.surroundings import tools_folder
-from aurora_lab.region.home import Home
-from aurora_lab.region.outside import client, launchers
-from aurora_lab.region.outside.environment import inside, program_folders
-from aurora_lab.runtime.base import RuntimeUnavailableError
-from aurora_lab.runtime.binaries import find_binaries
-from aurora_lab.runtime.environment import PROXIES, Audience, is_dropped
+from aurora_lab.emulator.client import client, launchers
+from aurora_lab.emulator.client.environment import inside, program_folders
+from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.binaries import find_binaries
+from aurora_lab.emulator.runtime.environment import PROXIES, Audience, is_dropped
 
 # The checks of `doctor`: each looks at one thing, changes nothing, and says what to do.
 
@@ -263,7 +263,7 @@ def _safely(look: Callable[[], Finding]) -> Finding:
 
 def _containers(home: Home) -> tuple[bool, str]:
     """Whether the runtime `auto` would choose containers, and why. Builds no image."""
-    from aurora_lab.runtime.select import choose  # noqa: PLC0415 - asks the engine
+    from aurora_lab.emulator.runtime.select import choose  # noqa: PLC0415 - asks the engine
 
     try:
         runtime, reason = choose("auto", home.folder)

@@ -8,9 +8,9 @@ from aurora_lab.cli import context
 from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.options import home_option, one_region_option
 from aurora_lab.cli.typed import say
-from aurora_lab.region.clusters.replica_lag import DEFAULT_MS, MOST_MS
-from aurora_lab.region.lab.fault_words import DEFAULT_ACTIONS, asked, sentence
-from aurora_lab.region.outside import client
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.clusters.replica_lag import DEFAULT_MS, MOST_MS
+from aurora_lab.emulator.controlplane.lab_api.fault_words import DEFAULT_ACTIONS, asked, sentence
 
 WORDS = ("kill", "pause", "cut", "destroy", "undo")
 

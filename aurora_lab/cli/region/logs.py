@@ -14,10 +14,10 @@ from aurora_lab.cli import context
 from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.harmless import harmless
 from aurora_lab.cli.options import home_option
-from aurora_lab.region.home import Home
-from aurora_lab.region.resources.documents import CLUSTER, INSTANCE
-from aurora_lab.region.server_logs.files import PIECE, last_lines, log_of
-from aurora_lab.region.store import Store
+from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE
+from aurora_lab.emulator.controlplane.server_logs.files import PIECE, last_lines, log_of
+from aurora_lab.emulator.controlplane.store import Store
 
 LOOK_EVERY_SECONDS = 0.3
 

@@ -16,11 +16,11 @@ from aurora_lab.cli import context
 from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.keys import EndOfInputError, single_keys
 from aurora_lab.cli.options import home_option, one_region_option
-from aurora_lab.region.engines.known import engine_of
-from aurora_lab.region.outside import client
-from aurora_lab.region.outside.client import RegionError
-from aurora_lab.view import words
-from aurora_lab.view.words import position
+from aurora_lab.course.views import words
+from aurora_lab.course.views.words import position
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.client.client import RegionError
+from aurora_lab.emulator.controlplane.engines.known import engine_of
 
 WIDE = 100
 """The width from which every column is shown, in characters."""
@@ -223,8 +223,8 @@ CELLS: Mapping[str, Callable[[Mapping[str, Any]], str | Text]] = {
 # `map`: the live map in a terminal.
 
 if TYPE_CHECKING:
-    from aurora_lab.region.home import Home
-    from aurora_lab.view.live_map import Frames
+    from aurora_lab.course.views.live_map import Frames
+    from aurora_lab.emulator.controlplane.home import Home
 
 LOOK_SECONDS = 0.25
 KEYS = "[q] quit"
@@ -247,8 +247,8 @@ def map_command(*, cluster: str | None, once: bool, region: str | None) -> None:
     if cluster is not None and not any(item["id"] == cluster for item in seen["clusters"]):
         there = ", ".join(item["id"] for item in seen["clusters"]) or "none"
         raise CommandError(f"There is no cluster {cluster} in the region. There are: {there}.")
-    from aurora_lab.view.live_map import Frames  # noqa: PLC0415 - only if there is something to show
-    from aurora_lab.view.terminal_map import terminal_map  # noqa: PLC0415 - rich takes its time
+    from aurora_lab.course.views.live_map import Frames  # noqa: PLC0415 - only if there is something to show
+    from aurora_lab.course.views.terminal_map import terminal_map  # noqa: PLC0415 - rich takes its time
 
     frames = Frames(seen, cluster)
     if once or not (sys.stdin.isatty() and sys.stdout.isatty()):
@@ -264,7 +264,7 @@ def _follow(home: Home, cluster: str | None, frames: Frames) -> None:
     from rich.console import Console  # noqa: PLC0415 - rich takes its time
     from rich.live import Live  # noqa: PLC0415
 
-    from aurora_lab.view.terminal_map import terminal_map  # noqa: PLC0415
+    from aurora_lab.course.views.terminal_map import terminal_map  # noqa: PLC0415
 
     console = Console(highlight=False)
 

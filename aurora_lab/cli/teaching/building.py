@@ -28,12 +28,12 @@ def build_command(lessons: tuple[str, ...], check: bool, keep_outputs: bool, fil
 
     LESSON is a number; without one, all. The solved notebook is executed on a region of its own.
     """
-    from aurora_lab.course.authoring.build import build  # noqa: PLC0415 - notebooks take their time
+    from aurora_lab.cli.authoring.build import build  # noqa: PLC0415 - notebooks take their time
     from aurora_lab.course.source import SourceError  # noqa: PLC0415 - so does this
 
     places = find_places()
     if film:
-        from aurora_lab.course.authoring import film as filming  # noqa: PLC0415 - see above
+        from aurora_lab.cli.authoring import film as filming  # noqa: PLC0415 - see above
 
         target = places.lessons / filming.FILE
         target.parent.mkdir(exist_ok=True)
@@ -55,7 +55,7 @@ def build_command(lessons: tuple[str, ...], check: bool, keep_outputs: bool, fil
 @click.argument("lesson")
 def notes_command(lesson: str) -> None:
     """Print the instructor's notes of LESSON (a number) as Markdown: timing, answers, known mistakes."""
-    from aurora_lab.course.authoring.handout import instructor_notes  # noqa: PLC0415
+    from aurora_lab.cli.authoring.handout import instructor_notes  # noqa: PLC0415
     from aurora_lab.course.exercises import load_lesson  # noqa: PLC0415 - see above
     from aurora_lab.course.source import SourceError, read_source  # noqa: PLC0415
 
@@ -85,9 +85,9 @@ def notes_command(lesson: str) -> None:
 )
 def handout_command(folder: Path, roster_file: Path | None, seed: str, like: Path | None) -> None:
     """Write the course to a new FOLDER without solutions, notes and wrong answers: for a class that is graded."""
-    from aurora_lab.course.authoring.handout import hand_out, hand_out_to  # noqa: PLC0415 - see above
-    from aurora_lab.course.submissions.people import RosterError, read_roster  # noqa: PLC0415
-    from aurora_lab.course.submissions.uploads import places_on_platform, zip_for_platform  # noqa: PLC0415
+    from aurora_lab.cli.authoring.handout import hand_out, hand_out_to  # noqa: PLC0415 - see above
+    from aurora_lab.grader.submissions.people import RosterError, read_roster  # noqa: PLC0415
+    from aurora_lab.grader.submissions.uploads import places_on_platform, zip_for_platform  # noqa: PLC0415
 
     if bool(roster_file) != bool(seed):
         raise CommandError("--roster and --seed go together: they decide which names each learner gets.")

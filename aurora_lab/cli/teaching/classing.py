@@ -16,9 +16,9 @@ from aurora_lab.cli import context
 from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.learning.workspace import find_lesson
 from aurora_lab.course.classroom import Learner, NoClassError, current_lesson, homes, look, predictions
-from aurora_lab.course.night.record import marks
 from aurora_lab.course.places import Entry, find_places, read_catalog
-from aurora_lab.region.home import Home
+from aurora_lab.course.shift.record import marks
+from aurora_lab.emulator.controlplane.home import Home
 
 if TYPE_CHECKING:
     from rich.console import RenderableType
@@ -105,7 +105,7 @@ def class_command(
 
 def _write_list(file: Path, regions: dict[str, Home], lesson: str) -> None:
     """Raises CommandError."""
-    from aurora_lab.course.submissions.attendance import write_attendance  # noqa: PLC0415 - it takes its time
+    from aurora_lab.grader.submissions.attendance import write_attendance  # noqa: PLC0415 - it takes its time
 
     course = find_places().lessons
     wanted = find_lesson(course, lesson).number if lesson else ""

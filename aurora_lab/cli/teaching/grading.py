@@ -11,27 +11,27 @@ import click
 
 from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.options import RUNTIMES
-from aurora_lab.course.grading.confinement import SandboxError
-from aurora_lab.course.grading.far import ElsewhereError
-from aurora_lab.course.grading.grade import Options
-from aurora_lab.course.grading.many import at_a_time
-from aurora_lab.course.grading.report import Submission, title_of
-from aurora_lab.course.grading.sandbox import LEVELS
 from aurora_lab.course.own_words import lessons_with
 from aurora_lab.course.places import find_places
-from aurora_lab.course.submissions.alike import alike
-from aurora_lab.course.submissions.counting import BEST, LAST
-from aurora_lab.course.submissions.files import TooManyFilesError
-from aurora_lab.course.submissions.gradebook import Wishes, columns_for
-from aurora_lab.course.submissions.kept import Grades, GradesError
-from aurora_lab.course.submissions.mismatches import merged_files, wrong_lessons
-from aurora_lab.course.submissions.odd_ones import OddOne, odd_ones
-from aurora_lab.course.submissions.people import Learners, Roster, RosterError, read_roster
-from aurora_lab.course.submissions.platforms import PLATFORMS, platforms_file, write_platforms_file
-from aurora_lab.course.submissions.results import write_results
-from aurora_lab.course.submissions.run import Graded, grade_all
-from aurora_lab.course.submissions.tables import TableError
-from aurora_lab.course.submissions.teams import Teams, read_teams
+from aurora_lab.grader.confinement import SandboxError
+from aurora_lab.grader.far import ElsewhereError
+from aurora_lab.grader.grade import Options
+from aurora_lab.grader.many import at_a_time
+from aurora_lab.grader.report import Submission, title_of
+from aurora_lab.grader.sandbox import LEVELS
+from aurora_lab.grader.submissions.alike import alike
+from aurora_lab.grader.submissions.counting import BEST, LAST
+from aurora_lab.grader.submissions.files import TooManyFilesError
+from aurora_lab.grader.submissions.gradebook import Wishes, columns_for
+from aurora_lab.grader.submissions.kept import Grades, GradesError
+from aurora_lab.grader.submissions.mismatches import merged_files, wrong_lessons
+from aurora_lab.grader.submissions.odd_ones import OddOne, odd_ones
+from aurora_lab.grader.submissions.people import Learners, Roster, RosterError, read_roster
+from aurora_lab.grader.submissions.platforms import PLATFORMS, platforms_file, write_platforms_file
+from aurora_lab.grader.submissions.results import write_results
+from aurora_lab.grader.submissions.run import Graded, grade_all
+from aurora_lab.grader.submissions.tables import TableError
+from aurora_lab.grader.submissions.teams import Teams, read_teams
 
 INTERRUPTED = 130
 """The exit code after Ctrl-C, as shells have it."""

@@ -18,7 +18,7 @@ from jupyterhub.spawner import SimpleLocalProcessSpawner  # type: ignore[import-
 from jupyterhub.utils import random_port  # type: ignore[import-untyped]
 
 from aurora_lab.cli.teaching.serving import FORK_SERVER
-from aurora_lab.course.grading.forked import TEMPLATES, NoServerError, fork_server, make_template, program
+from aurora_lab.grader.forked import TEMPLATES, NoServerError, fork_server, make_template, program
 
 SERVER = "aurora_lab.cli.teaching.hub_server"
 

@@ -12,10 +12,10 @@ from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.learning import jupyter
 from aurora_lab.cli.learning.opening import choose_lesson, enter_session, open_workspace
 from aurora_lab.cli.options import home_option, region_options, workspace_option
-from aurora_lab.course.grading import forked
 from aurora_lab.course.places import find_places
-from aurora_lab.region.outside import client
-from aurora_lab.runtime.environment import Audience
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.runtime.environment import Audience
+from aurora_lab.grader import forked
 
 HUB = "JUPYTERHUB_SERVICE_URL"
 """The variable with which a JupyterHub tells a server that it starts where to listen."""

@@ -15,7 +15,7 @@ from psycopg import sql
 
 from aurora_lab.cli.torture.history import History, Sight
 from aurora_lab.cli.torture.region import Arena
-from aurora_lab.programs.pulse import Pulse, Session
+from aurora_lab.testing.pulse import Pulse, Session
 
 WRITERS, VISITORS = 3, 2
 BULKY = 20

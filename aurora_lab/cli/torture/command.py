@@ -31,10 +31,10 @@ from aurora_lab.cli.torture.nemesis import SLOW_REBOOT, Nemesis, Upgrades
 from aurora_lab.cli.torture.region import CLUSTER, LOOK_SECONDS, UNANSWERED, Arena, arena
 from aurora_lab.cli.torture.restores import EACH, NEW_BASE, STOPPED, Restore, kind_of_restore
 from aurora_lab.cli.torture.single_primary import SinglePrimaryArena
-from aurora_lab.programs.cluster import READY_SECONDS
-from aurora_lab.region.home import Home, default_home
-from aurora_lab.region.outside import client
-from aurora_lab.runtime.patience import wait_until
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.home import Home, default_home
+from aurora_lab.emulator.runtime.patience import wait_until
+from aurora_lab.testing.cluster import READY_SECONDS
 
 T = TypeVar("T")
 

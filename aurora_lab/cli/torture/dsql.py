@@ -11,11 +11,11 @@ from aurora_lab.cli.torture.clients import Clients
 from aurora_lab.cli.torture.region import CLUSTER, UNANSWERED
 from aurora_lab.cli.torture.restores import GONE, Restore, already
 from aurora_lab.cli.torture.single_primary import RETENTION_DAYS, SinglePrimaryArena
-from aurora_lab.programs.own_region import aws
-from aurora_lab.programs.pulse import Session
-from aurora_lab.region.dsql.clusters import USER, server_name
-from aurora_lab.region.outside import client
-from aurora_lab.runtime import processes
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.dsql.clusters import USER, server_name
+from aurora_lab.emulator.runtime import processes
+from aurora_lab.testing.own_region import aws
+from aurora_lab.testing.pulse import Session
 
 
 class DsqlArena(SinglePrimaryArena):

@@ -26,7 +26,7 @@ from itertools import islice
 from time import monotonic
 from typing import NamedTuple
 
-from aurora_lab.runtime.patience import crowd
+from aurora_lab.emulator.runtime.patience import crowd
 
 CLOSED_SECONDS = 60.0
 STALE_SECONDS = 10.0

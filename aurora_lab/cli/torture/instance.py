@@ -12,7 +12,7 @@ from aurora_lab.cli.torture.nemesis import FAILOVER, REBOOT, STANDBY
 from aurora_lab.cli.torture.region import CLASS, CLUSTER, PASSWORD, UNANSWERED, USER
 from aurora_lab.cli.torture.restores import GONE, MADE, Restore, already
 from aurora_lab.cli.torture.single_primary import RETENTION_DAYS, SinglePrimaryArena
-from aurora_lab.region.outside import client
+from aurora_lab.emulator.client import client
 
 DAY_MINUTES = 24 * 60
 

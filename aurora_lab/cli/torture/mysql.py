@@ -10,9 +10,9 @@ import pymysql
 from aurora_lab.cli.torture.clients import BULK, BULKY, Clients
 from aurora_lab.cli.torture.nemesis import SLOW_REBOOT
 from aurora_lab.cli.torture.region import Arena
-from aurora_lab.programs.cluster import MySqlCluster
-from aurora_lab.programs.pulse import Session
-from aurora_lab.region.outside import client
+from aurora_lab.emulator.client import client
+from aurora_lab.testing.cluster import MySqlCluster
+from aurora_lab.testing.pulse import Session
 
 DATABASE = "torture"
 

@@ -38,11 +38,11 @@ import psycopg
 from botocore.exceptions import BotoCoreError, ClientError
 
 from aurora_lab.cli.torture.region import CLUSTER, LOOK_SECONDS, UNANSWERED, Arena, stands
-from aurora_lab.cluster.quorum import NAMES, READ_QUORUM
-from aurora_lab.programs.cluster import READY_SECONDS
-from aurora_lab.region.outside import client
-from aurora_lab.runtime.patience import until, wait_until
-from aurora_lab.runtime.processes import freeze
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.dataplane.quorum import NAMES, READ_QUORUM
+from aurora_lab.emulator.runtime.patience import until, wait_until
+from aurora_lab.emulator.runtime.processes import freeze
+from aurora_lab.testing.cluster import READY_SECONDS
 
 SLOW_REBOOT = "slow reboot"
 STANDBY, REBOOT, FAILOVER = "standby", "reboot", "failover"

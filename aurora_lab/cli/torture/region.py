@@ -16,12 +16,10 @@ import psycopg
 from botocore.exceptions import BotoCoreError, ClientError
 from psycopg import sql
 
-from aurora_lab.cluster.quorum import NAMES
-from aurora_lab.programs.cluster import Login, ProgramCluster
-from aurora_lab.programs.own_region import info_of, new_home, remove_home
-from aurora_lab.region.home import Home, RegionInfo
-from aurora_lab.region.outside import client
-from aurora_lab.runtime.processes import (
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.home import Home, RegionInfo
+from aurora_lab.emulator.dataplane.quorum import NAMES
+from aurora_lab.emulator.runtime.processes import (
     alive,
     command_line,
     command_lines,
@@ -29,6 +27,8 @@ from aurora_lab.runtime.processes import (
     main_processes,
     wait_gone,
 )
+from aurora_lab.testing.cluster import Login, ProgramCluster
+from aurora_lab.testing.own_region import info_of, new_home, remove_home
 
 USER, PASSWORD = "torture", "rack-and-screw-1"
 CLUSTER, INSTANCES, CLASS = "tortured", 3, "db.t4g.medium"

@@ -17,11 +17,11 @@ from typing import Any
 import psutil
 
 from aurora_lab.cli.torture.region import SCALE, Arena, stands
-from aurora_lab.cluster import wal
-from aurora_lab.cluster.archive import MOST_LOG_BYTES
-from aurora_lab.programs.pulse import Pulse, Session
-from aurora_lab.region.outside import client
-from aurora_lab.runtime import processes
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.dataplane import wal
+from aurora_lab.emulator.dataplane.archive import MOST_LOG_BYTES
+from aurora_lab.emulator.runtime import processes
+from aurora_lab.testing.pulse import Pulse, Session
 
 RETENTION_DAYS = 35
 LOAD_PACE_SECONDS = 0.15

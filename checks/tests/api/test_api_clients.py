@@ -17,11 +17,11 @@ from typing import Any
 import pytest
 from botocore.exceptions import ClientError
 
-from aurora_lab.region.api.errors import AwsError, aws_error
-from aurora_lab.region.api.server import WAITED_FOR, HttpServer, hold, is_waiter
-from aurora_lab.runtime.patience import wait_until
-from running import ran
-from stub_region import boto, serving
+from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
+from aurora_lab.emulator.controlplane.api.server import WAITED_FOR, HttpServer, hold, is_waiter
+from aurora_lab.emulator.runtime.patience import wait_until
+from support.running import ran
+from support.stub_region import boto, serving
 
 AWS = Path(sys.executable).with_name("aws")
 

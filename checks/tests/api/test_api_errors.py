@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 import aurora_lab
-from aurora_lab.region.api.models import error_shapes
+from aurora_lab.emulator.controlplane.api.models import error_shapes
 
-REGION = Path(aurora_lab.__file__).parent / "region"
+REGION = Path(aurora_lab.__file__).parent / "emulator/controlplane"
 SERVICES = {
     "dsql": "dsql",
     "data_api": "rds-data",

@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 from botocore.exceptions import ClientError
 
-from aurora_lab.region.api.server import HttpServer
-from aurora_lab.region.notifications import text_for
-from stub_region import boto, serving
+from aurora_lab.emulator.controlplane.api.server import HttpServer
+from aurora_lab.emulator.controlplane.notifications import text_for
+from support.stub_region import boto, serving
 
 EVENT = {
     "version": "0",

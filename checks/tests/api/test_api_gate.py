@@ -14,14 +14,14 @@ from urllib.parse import urlsplit
 import pytest
 from playwright.sync_api import Page, sync_playwright
 
-from another_user import printed_by
-from aurora_lab.endpoints import peers
-from aurora_lab.region.api.gate import HOSTS_FILE, Guests
-from aurora_lab.region.api.server import Application, Holds, HttpServer
-from aurora_lab.region.moto.mount import MotoMount
-from browser_session import ARGUMENTS, chromium
-from fuzzing import authorization
-from stub_region import StubProvider, boto, call, error_of, serving
+from aurora_lab.emulator.controlplane.api.gate import HOSTS_FILE, Guests
+from aurora_lab.emulator.controlplane.api.server import Application, Holds, HttpServer
+from aurora_lab.emulator.controlplane.moto.mount import MotoMount
+from aurora_lab.emulator.endpoints import peers
+from support.another_user import printed_by
+from support.browser_session import ARGUMENTS, chromium
+from support.fuzzing import authorization
+from support.stub_region import StubProvider, boto, call, error_of, serving
 
 SERVICES = ("rds", "s3", "iam", "sqs")
 """The region's own, and moto's in three protocols."""
@@ -88,7 +88,7 @@ def test_names_of_the_hosts_file_lead_here(
     assert HOSTS_FILE.is_absolute()
     hosts = tmp_path / "hosts"
     hosts.write_text("127.0.0.1 localhost\n127.0.0.1\taurora.test lab # ours\n\n10.0.0.1 elsewhere.test\n")
-    monkeypatch.setattr("aurora_lab.region.api.gate.HOSTS_FILE", hosts)
+    monkeypatch.setattr("aurora_lab.emulator.controlplane.api.gate.HOSTS_FILE", hosts)
     assert not asked(app, "rds", Host="aurora.test:80")
     assert asked(app, "rds", Host="elsewhere.test")
 

@@ -16,10 +16,10 @@ from typing import Any
 import pytest
 from botocore.exceptions import ClientError, ReadTimeoutError
 
-from aurora_lab.region.api.server import HttpServer
-from aurora_lab.region.moto import mount as moto_mount
-from aurora_lab.region.moto.mount import make_app
-from stub_region import boto, call, serving
+from aurora_lab.emulator.controlplane.api.server import HttpServer
+from aurora_lab.emulator.controlplane.moto import mount as moto_mount
+from aurora_lab.emulator.controlplane.moto.mount import make_app
+from support.stub_region import boto, call, serving
 
 
 @pytest.fixture(scope="module")

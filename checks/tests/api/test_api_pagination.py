@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.region.api.codec.base import InvalidInputError
-from aurora_lab.region.api.dispatch import method_name, pages_of
-from aurora_lab.region.api.models import paginators, service_model
-from stub_region import boto, serving
+from aurora_lab.emulator.controlplane.api.codec.base import InvalidInputError
+from aurora_lab.emulator.controlplane.api.dispatch import method_name, pages_of
+from aurora_lab.emulator.controlplane.api.models import paginators, service_model
+from support.stub_region import boto, serving
 
 PAGED = [
     (service, name)

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.region.api.codec.base import compiled, matches
-from aurora_lab.region.api.models import service_model
-from stub_region import OWN_SERVICES
+from aurora_lab.emulator.controlplane.api.codec.base import compiled, matches
+from aurora_lab.emulator.controlplane.api.models import service_model
+from support.stub_region import OWN_SERVICES
 
 
 def patterns() -> dict[str, int]:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from aurora_lab.region.parts import PARTS
-from aurora_lab.region.rds.provider import rds_provider
-from aurora_lab.region.state.part import Actions, Part
+from aurora_lab.emulator.controlplane.parts import PARTS
+from aurora_lab.emulator.controlplane.rds.provider import rds_provider
+from aurora_lab.emulator.controlplane.state.part import Actions, Part
 
 
 class SecondActions(Actions):

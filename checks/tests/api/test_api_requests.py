@@ -9,14 +9,14 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.region.api.codec.base import HttpRequest
-from aurora_lab.region.api.codec.select import codec_for
-from aurora_lab.region.api.dispatch import provider_mistakes
-from aurora_lab.region.api.errors import AwsError, aws_error
-from aurora_lab.region.api.server import Application
-from aurora_lab.region.moto.mount import make_app
-from fuzzing import authorization
-from stub_region import StubProvider, call, error_of, rds
+from aurora_lab.emulator.controlplane.api.codec.base import HttpRequest
+from aurora_lab.emulator.controlplane.api.codec.select import codec_for
+from aurora_lab.emulator.controlplane.api.dispatch import provider_mistakes
+from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
+from aurora_lab.emulator.controlplane.api.server import Application
+from aurora_lab.emulator.controlplane.moto.mount import make_app
+from support.fuzzing import authorization
+from support.stub_region import StubProvider, call, error_of, rds
 
 
 class Rds:

@@ -16,12 +16,12 @@ from botocore.model import OperationModel
 from botocore.parsers import create_parser
 from botocore.serialize import create_serializer
 
-from aurora_lab.region.api.codec.base import HttpRequest, HttpResponse
-from aurora_lab.region.api.codec.select import codec_for
-from aurora_lab.region.api.errors import aws_error
-from aurora_lab.region.api.models import error_code, service_model
-from chance import seeded
-from shapes import full_value
+from aurora_lab.emulator.controlplane.api.codec.base import HttpRequest, HttpResponse
+from aurora_lab.emulator.controlplane.api.codec.select import codec_for
+from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.models import error_code, service_model
+from support.chance import seeded
+from support.shapes import full_value
 
 SERVICES = ("rds", "application-autoscaling", "dsql", "rds-data")
 ROUNDS = 3

@@ -10,14 +10,14 @@ from typing import Any
 import pytest
 from botocore import xform_name
 from botocore.exceptions import ClientError
-from scaling_desk import TARGET, Desk, desk, target, tracking
 
-from aurora_lab.region.api.dispatch import provider_mistakes
-from aurora_lab.region.api.models import service_model
-from aurora_lab.region.reader_scaling.provider import ScalingProvider
-from chance import seeded
-from shapes import full_value
-from stub_region import boto, client_error, serving
+from aurora_lab.emulator.controlplane.api.dispatch import provider_mistakes
+from aurora_lab.emulator.controlplane.api.models import service_model
+from aurora_lab.emulator.controlplane.autoscaling.provider import ScalingProvider
+from support.chance import seeded
+from support.scaling_desk import TARGET, Desk, desk, target, tracking
+from support.shapes import full_value
+from support.stub_region import boto, client_error, serving
 
 
 @pytest.fixture

@@ -8,12 +8,17 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from scaling_desk import Desk, desk, target, tracking
 
-from aurora_lab.region.api.errors import aws_error
-from aurora_lab.region.moto.mount import MotoMount
-from aurora_lab.region.reader_scaling.keeper import cloudwatch_alarms, cooldowns, reading, take_points
-from stub_region import boto, serving
+from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.autoscaling.keeper import (
+    cloudwatch_alarms,
+    cooldowns,
+    reading,
+    take_points,
+)
+from aurora_lab.emulator.controlplane.moto.mount import MotoMount
+from support.scaling_desk import Desk, desk, target, tracking
+from support.stub_region import boto, serving
 
 
 @pytest.fixture

@@ -13,12 +13,12 @@ from typing import Any
 
 import pytest
 
-from answers import Case, complaint, send, split_answer
-from aurora_lab.region.api.server import HttpServer, serve
-from aurora_lab.region.moto.mount import make_app
-from fuzzing import http
-from running import ran
-from stub_region import StubProvider, boto, post, serving
+from aurora_lab.emulator.controlplane.api.server import HttpServer, serve
+from aurora_lab.emulator.controlplane.moto.mount import make_app
+from support.answers import Case, complaint, send, split_answer
+from support.fuzzing import http
+from support.running import ran
+from support.stub_region import StubProvider, boto, post, serving
 
 ASK = b"Action=DescribeDBClusters&Version=2014-10-31"
 
@@ -116,8 +116,8 @@ def test_the_app_alone_is_light() -> None:
     """Start in a process of its own: no moto, few megabytes, and moto only when one of its services is asked for."""
     program = """
 import sys
-from aurora_lab.region.moto.mount import make_app
-from aurora_lab.region.api.server import serve
+from aurora_lab.emulator.controlplane.moto.mount import make_app
+from aurora_lab.emulator.controlplane.api.server import serve
 from stub_region import boto, post
 class Clusters:
     def describe_db_clusters(self):
@@ -142,9 +142,9 @@ server.close()
 def test_memory_of_the_app_alone() -> None:
     program = """
 import psutil
-from aurora_lab.region.moto.mount import make_app
-from aurora_lab.region.api.server import serve
-from aurora_lab.region.api.models import service_model
+from aurora_lab.emulator.controlplane.moto.mount import make_app
+from aurora_lab.emulator.controlplane.api.server import serve
+from aurora_lab.emulator.controlplane.api.models import service_model
 server = serve(make_app({}))
 service_model("rds")
 print(psutil.Process().memory_full_info().uss)

@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.region.api.server import LOOK_SECONDS, THREADS, Holds, hold, request_of
-from stub_region import WAITER_AGENT, post, serving
+from aurora_lab.emulator.controlplane.api.server import LOOK_SECONDS, THREADS, Holds, hold, request_of
+from support.stub_region import WAITER_AGENT, post, serving
 
 ASK = "Action=DescribeDBClusters&Version=2014-10-31"
 

@@ -9,10 +9,10 @@ from pathlib import Path
 
 import click.testing
 import pytest
-from stand_in_region import Run, StandIn, stand_in_region
 
 from aurora_lab.cli.main import main
-from aurora_lab.region.home import Home
+from aurora_lab.emulator.controlplane.home import Home
+from support.stand_in_region import Run, StandIn, stand_in_region
 
 
 @pytest.fixture(autouse=True)

@@ -11,12 +11,12 @@ import boto3
 import click.testing
 import pytest
 from botocore.stub import Stubber
-from stand_in_region import Run
 
 from aurora_lab.cli.region import aws as commands
-from aurora_lab.course.aws.cells import RealAws
-from lab_surroundings import lab_shell, plain_shell, write_profiles
-from no_way_out import no_way_out
+from aurora_lab.course.real_aws.cells import RealAws
+from support.lab_surroundings import lab_shell, plain_shell, write_profiles
+from support.no_way_out import no_way_out
+from support.stand_in_region import Run
 
 LESSON = "%%real_aws 05 | 1 Aurora db.t4g.medium\nmake()"
 

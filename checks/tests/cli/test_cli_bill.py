@@ -8,7 +8,8 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 import pytest
-from stand_in_region import Run, StandIn
+
+from support.stand_in_region import Run, StandIn
 
 TWO = """
 [cluster]

@@ -8,8 +8,8 @@ import time
 import pytest
 from playwright.sync_api import Browser, Page, expect, sync_playwright
 
-from browser_session import ARGUMENTS, cell, chromium, run, says
-from hub_session import Hub, running_hub
+from support.browser_session import ARGUMENTS, cell, chromium, run, says
+from support.hub_session import Hub, running_hub
 
 LEARNERS = 10
 SECONDS = 300

@@ -11,16 +11,16 @@ from pathlib import Path
 
 import click
 import pytest
-from stand_in_region import DOMAIN, Run, StandIn, cluster, instance
 
 import aurora_lab
 from aurora_lab import cli
 from aurora_lab.cli.main import COMMANDS, main
 from aurora_lab.cli.region import connect
-from aurora_lab.region.home import Home
-from aurora_lab.region.outside.release import code
-from aurora_lab.region.state.clock import timestamp
-from running import ran
+from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.emulator.controlplane.release import code
+from aurora_lab.emulator.controlplane.state.clock import timestamp
+from support.running import ran
+from support.stand_in_region import DOMAIN, Run, StandIn, cluster, instance
 
 NOT_RUNNING = "aurora-lab: The region is not running. Start it with `aurora-lab start`.\n"
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 
 import pytest
-from stand_in_region import DOMAIN, Run, StandIn, cluster, database, instance
 
 from aurora_lab.cli.region import connect
+from support.stand_in_region import DOMAIN, Run, StandIn, cluster, database, instance
 
 
 @pytest.fixture

@@ -6,7 +6,7 @@ import sys
 import pytest
 
 from aurora_lab.cli import encoding
-from running import ran
+from support.running import ran
 
 
 @pytest.mark.parametrize("command", [["progress"], ["facts", "3.11"], ["drill", "--help"]], ids=" ".join)

@@ -8,8 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from aurora_lab.region.home import DUMMY_KEY, Home, RegionInfo
-from aurora_lab.region.outside.environment import (
+from aurora_lab.emulator.client.environment import (
     SAVED,
     SECRETS,
     enter,
@@ -20,7 +19,8 @@ from aurora_lab.region.outside.environment import (
     program_folders,
     user_environment,
 )
-from aurora_lab.runtime.environment import AWS_REDIRECTS, Audience
+from aurora_lab.emulator.controlplane.home import DUMMY_KEY, Home, RegionInfo
+from aurora_lab.emulator.runtime.environment import AWS_REDIRECTS, Audience
 
 HOME = Home(Path("/somewhere/home"))
 INFO = RegionInfo(1, 4566, "127.0.0.1", 5499, "token", "us-west-2", "embedded")

@@ -6,13 +6,13 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from stand_in_region import Run, StandIn
 
 from aurora_lab.cli.learning import jupyter
 from aurora_lab.cli.region.doctor import check_ports
-from aurora_lab.course.grading.sandbox import KeptSandbox
-from aurora_lab.region.home import Home
-from aurora_lab.region.outside import client
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.grader.sandbox import KeptSandbox
+from support.stand_in_region import Run, StandIn
 
 
 def test_a_container_prints_its_link_between_the_words_about_it(

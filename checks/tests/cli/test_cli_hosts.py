@@ -6,9 +6,9 @@ import os
 from pathlib import Path
 
 import pytest
-from stand_in_region import DOMAIN, Run, StandIn
 
 from aurora_lab.cli.region import connect
+from support.stand_in_region import DOMAIN, Run, StandIn
 
 NAMES = {
     f"shop.cluster-{DOMAIN}": "127.9.8.7",

@@ -15,8 +15,8 @@ from typing import Any
 
 import pytest
 
-from running import ran
-from waiting import eventually
+from support.running import ran
+from support.waiting import eventually
 
 SENT = "import os, signal\nos.kill(os.getpid(), signal.{0})\n"
 MOMENTS = {

@@ -15,16 +15,16 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 import pytest
-from stand_in_region import StandIn, stand_in_region
 
-from another_user import skip_unless_let_in
 from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.learning import jupyter
 from aurora_lab.cli.learning.jupyter import Session, arguments, free_port, wants_browser
-from aurora_lab.region.home import DUMMY_KEY, Home
-from aws_programs import pretended
-from jupyter_session import SECONDS, Lab, environment, opened, run_in_kernel, run_in_terminal
-from running import ran
+from aurora_lab.emulator.controlplane.home import DUMMY_KEY, Home
+from support.another_user import skip_unless_let_in
+from support.aws_programs import pretended
+from support.jupyter_session import SECONDS, Lab, environment, opened, run_in_kernel, run_in_terminal
+from support.running import ran
+from support.stand_in_region import StandIn, stand_in_region
 
 pytestmark = pytest.mark.user
 

@@ -14,12 +14,12 @@ from pathlib import Path
 import psutil
 import pytest
 
-import further
-from aurora_lab.region.home import MEMORY, Home
-from aurora_lab.region.outside import client
-from aurora_lab.runtime.processes import alive, family
-from server_place import server_place
-from waiting import eventually
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.home import MEMORY, Home
+from aurora_lab.emulator.runtime.processes import alive, family
+from support import further
+from support.server_place import server_place
+from support.waiting import eventually
 
 ROOT = Path(__file__).parents[3]
 LAB = [sys.executable, "-m", "aurora_lab.cli"]
@@ -41,8 +41,8 @@ while True:
 FETCHES = """
 import sys
 from pathlib import Path
-from aurora_lab.region import daemon
-from aurora_lab.runtime import building
+from aurora_lab.emulator.controlplane import daemon
+from aurora_lab.emulator.runtime import building
 
 place, installer = sys.argv[1:]
 building.SHARED = Path(place)
@@ -67,7 +67,7 @@ LAST_WORDS = {
 SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGKILL)
 
 pytestmark = further.slow(
-    "aurora_lab/runtime/owned.py", "aurora_lab/region/outside/", "aurora_lab/cli/failure.py"
+    "aurora_lab/emulator/runtime/owned.py", "aurora_lab/emulator/client/", "aurora_lab/cli/failure.py"
 )
 
 

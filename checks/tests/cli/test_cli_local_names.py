@@ -6,10 +6,10 @@ import socket
 from typing import Any
 
 import pytest
-from stand_in_region import DOMAIN, StandIn
 
-from aurora_lab.programs.local_names import LocalNames, answer_names
-from aurora_lab.region.home import Home
+from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.testing.local_names import LocalNames, answer_names
+from support.stand_in_region import DOMAIN, StandIn
 
 GLOBAL = "world.global-gabc.global.rds.amazonaws.com"
 

@@ -1,10 +1,10 @@
 from __future__ import annotations
 
 import pytest
-from stand_in_region import Run
 
-from aurora_lab.region.home import Home
-from aurora_lab.region.outside.notices import add_notice
+from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.emulator.controlplane.notices import add_notice
+from support.stand_in_region import Run
 
 
 @pytest.mark.usefixtures("region")

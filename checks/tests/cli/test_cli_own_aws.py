@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.cli.region import doctor
-from aurora_lab.region.home import Home, RegionInfo
-from aurora_lab.region.outside import launchers
-from aurora_lab.region.outside.environment import enter, leave
-from aurora_lab.region.outside.launchers import lead_aws_cli
-from aws_programs import pretended
-from running import ran
+from aurora_lab.emulator.client import launchers
+from aurora_lab.emulator.client.environment import enter, leave
+from aurora_lab.emulator.client.launchers import lead_aws_cli
+from aurora_lab.emulator.controlplane.home import Home, RegionInfo
+from support.aws_programs import pretended
+from support.running import ran
 
 INFO = RegionInfo(1, 4566, "127.0.0.1", 5499, "token", "us-west-2", "embedded")
 LAB = Path(launchers.lab_folders()[0]) / "aws"

@@ -14,11 +14,11 @@ from urllib.parse import urlsplit
 
 import pytest
 import websocket
-from stand_in_region import Run, StandIn
 
 from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.learning.jupyter import VARIABLE, find_proxy
-from jupyter_session import SECONDS, environment, opened
+from support.jupyter_session import SECONDS, environment, opened
+from support.stand_in_region import Run, StandIn
 
 CODESPACE = {
     "CODESPACES": "true",

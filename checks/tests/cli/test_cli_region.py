@@ -14,15 +14,15 @@ from pathlib import Path
 import psutil
 import pytest
 
-from aurora_lab.region.home import Home
-from aurora_lab.region.outside import client
-from aurora_lab.region.outside.client import endpoint_addresses
-from aurora_lab.region.outside.environment import program_folders
-from aurora_lab.runtime.processes import alive
-from jupyter_session import environment as jupyter_environment
-from jupyter_session import opened
-from local_region import PASSWORD, LocalRegion, eventually, local_region, short_folder
-from running import ran
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.client.client import endpoint_addresses
+from aurora_lab.emulator.client.environment import program_folders
+from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.emulator.runtime.processes import alive
+from support.jupyter_session import environment as jupyter_environment
+from support.jupyter_session import opened
+from support.local_region import PASSWORD, LocalRegion, eventually, local_region, short_folder
+from support.running import ran
 
 pytestmark = pytest.mark.user
 

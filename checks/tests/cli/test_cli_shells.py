@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.cli.region.connect import SHELLS, detect, render
-from aurora_lab.region.outside.environment import Change
-from running import ran
+from aurora_lab.emulator.client.environment import Change
+from support.running import ran
 
 NASTY = {
     "A_QUOTES": """it's "so" `quoted` $HOME $(id) \\ \\' !x""",

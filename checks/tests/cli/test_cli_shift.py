@@ -10,19 +10,19 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-import further
 from aurora_lab.cli.main import main
-from aurora_lab.course.grading.restore import night_of
-from aurora_lab.course.night.incidents import KNOWN
-from aurora_lab.course.night.record import Night, Outcome, keep
+from aurora_lab.course.answers import night_of
 from aurora_lab.course.notebooks import read
 from aurora_lab.course.places import HOME_PAGE
-from aurora_lab.region.home import Home
-from local_region import eventually, local_region
+from aurora_lab.course.shift.incidents import KNOWN
+from aurora_lab.course.shift.record import Night, Outcome, keep
+from aurora_lab.emulator.controlplane.home import Home
+from support import further
+from support.local_region import eventually, local_region
 
 SECONDS = 60.0
 
-pytestmark = further.slow("aurora_lab/course/night/", "aurora_lab/cli/learning/shifting.py")
+pytestmark = further.slow("aurora_lab/course/shift/", "aurora_lab/cli/learning/shifting.py")
 
 
 @pytest.mark.parametrize(
@@ -67,7 +67,7 @@ def test_a_night_that_is_cut_short_leaves_what_there_is(
 WELL = Outcome("no index", "vouchers", 61.0, 75.0, True, ["vouchers", "index"])
 
 
-@pytest.mark.ci("long scenes", unless="aurora_lab/course/night/")
+@pytest.mark.ci("long scenes", unless="aurora_lab/course/shift/")
 def test_a_night_of_what_was_missed_has_nothing_else_and_the_home_page_knows(tmp_path: Path) -> None:
     lost = Outcome("old password", "loyalty", 200.0, 9.0, False)
     (tmp_path / HOME_PAGE).write_text("")

@@ -12,10 +12,10 @@ from dataclasses import replace
 
 import psutil
 import pytest
-from stand_in_region import Run
 
-from aurora_lab.region.home import Home, RegionInfo
-from aurora_lab.region.outside import client
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.home import Home, RegionInfo
+from support.stand_in_region import Run
 
 SILENT = """
 import signal, socket, sys, time

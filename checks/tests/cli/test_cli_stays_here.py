@@ -11,10 +11,10 @@ from pathlib import Path
 import botocore.session
 import pytest
 
-from aurora_lab.region.home import DUMMY_KEY, Home, RegionInfo
-from aurora_lab.region.outside.aws_cli import ElsewhereError, is_here, leads_here, refuse_elsewhere
-from aurora_lab.region.outside.launchers import AWS_CLI_PLUGIN, lead_aws_cli
-from running import ran
+from aurora_lab.emulator.client.aws_cli import ElsewhereError, is_here, leads_here, refuse_elsewhere
+from aurora_lab.emulator.client.launchers import AWS_CLI_PLUGIN, lead_aws_cli
+from aurora_lab.emulator.controlplane.home import DUMMY_KEY, Home, RegionInfo
+from support.running import ran
 
 INFO = RegionInfo(1, 4566, "127.0.0.1", 5499, "token", "us-west-2", "embedded")
 

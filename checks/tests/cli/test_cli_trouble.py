@@ -12,7 +12,6 @@ from types import SimpleNamespace
 
 import pytest
 from rich.text import Text
-from stand_in_region import Run
 
 from aurora_lab.cli import context
 from aurora_lab.cli.failure import sentence_for
@@ -20,8 +19,9 @@ from aurora_lab.cli.learning.opening import choose_lesson
 from aurora_lab.cli.region import doctor, logs
 from aurora_lab.cli.region.doctor import Level
 from aurora_lab.course.progress import LessonRecord, Progress
-from aurora_lab.region.home import Home, RegionInfo
-from server_place import fill, small_disk
+from aurora_lab.emulator.controlplane.home import Home, RegionInfo
+from support.server_place import fill, small_disk
+from support.stand_in_region import Run
 
 pytestmark = pytest.mark.user
 

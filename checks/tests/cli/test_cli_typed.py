@@ -9,10 +9,10 @@ import sysconfig
 from pathlib import Path
 
 import pytest
-from stand_in_region import Run
 
 from aurora_lab.cli import typed
 from aurora_lab.cli.main import main
+from support.stand_in_region import Run
 
 SCRIPTS = sysconfig.get_path("scripts")
 

@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from running import ran
+from support.running import ran
 
 WINDOWS = """
 import builtins, sys

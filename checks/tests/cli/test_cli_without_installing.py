@@ -14,13 +14,13 @@ from typing import Any
 import pytest
 import yaml
 from docker.types import Mount
-from stand_in_region import Run
 
-from aurora_lab.course.grading.confinement import visible_paths
-from aurora_lab.runtime import engine
-from aurora_lab.runtime.image import ensure_image
-from jupyter_session import SECONDS, Lab, run_in_kernel
-from waiting import eventually
+from aurora_lab.emulator.runtime import engine
+from aurora_lab.emulator.runtime.image import ensure_image
+from aurora_lab.grader.confinement import visible_paths
+from support.jupyter_session import SECONDS, Lab, run_in_kernel
+from support.stand_in_region import Run
+from support.waiting import eventually
 
 ROOT = Path(__file__).resolve().parents[3]
 DOCKERFILE = ROOT / "docker" / "workshop" / "Dockerfile"

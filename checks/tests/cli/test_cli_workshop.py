@@ -16,14 +16,14 @@ from pathlib import Path
 import psutil
 import pytest
 import yaml
-from stand_in_region import Run
 from traitlets.config.loader import PyFileConfigLoader
 
 from aurora_lab.course.progress import LessonRecord, Progress
-from aurora_lab.region.home import Home
-from aurora_lab.region.outside import client
-from hub_session import Hub, Learner, running_hub, sign_in
-from jupyter_session import SECONDS, run_in_kernel, run_in_terminal
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.home import Home
+from support.hub_session import Hub, Learner, running_hub, sign_in
+from support.jupyter_session import SECONDS, run_in_kernel, run_in_terminal
+from support.stand_in_region import Run
 
 ROOT = Path(__file__).resolve().parents[3]
 WORKSHOP = ROOT / "docker" / "workshop"

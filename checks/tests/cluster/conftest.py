@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.runtime.base import Runtime
-from small_cluster import Ground, SmallCluster, make_ground
+from aurora_lab.emulator.runtime.base import Runtime
+from support.small_cluster import Ground, SmallCluster, make_ground
 
 
 @pytest.fixture(scope="session")

@@ -12,14 +12,14 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.cluster import archive as replay
-from aurora_lab.cluster import backup, database, log_copies, wal
-from aurora_lab.cluster.archive import Archive, BackupError, Base, number
-from aurora_lab.cluster.mysql.backup import MySqlArchive
-from aurora_lab.cluster.types import ClusterError, Source
-from aurora_lab.cluster.volume import PAGE, Pages, fingerprint
-from aurora_lab.runtime.base import ServerStartError
-from small_cluster import (
+from aurora_lab.emulator.dataplane import archive as replay
+from aurora_lab.emulator.dataplane import backup, database, log_copies, wal
+from aurora_lab.emulator.dataplane.archive import Archive, BackupError, Base, number
+from aurora_lab.emulator.dataplane.mysql.backup import MySqlArchive
+from aurora_lab.emulator.dataplane.types import ClusterError, Source
+from aurora_lab.emulator.dataplane.volume import PAGE, Pages, fingerprint
+from aurora_lab.emulator.runtime.base import ServerStartError
+from support.small_cluster import (
     DATABASE,
     MASTER,
     Ground,
@@ -200,7 +200,7 @@ def test_log_is_kept_by_the_nodes_until_it_is_backed_up(
     cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster.start()
-    monkeypatch.setattr("aurora_lab.cluster.storage_nodes.KEPT_SEGMENTS", 1)
+    monkeypatch.setattr("aurora_lab.emulator.dataplane.storage_nodes.KEPT_SEGMENTS", 1)
     plane, archive = cluster.plane, cluster.plane.backup.archive
     with plane.connect(cluster.one.resource_id) as administrator:
         for _ in range(4):
@@ -216,7 +216,7 @@ def test_log_is_kept_by_the_nodes_until_it_is_backed_up(
     plane.watch.tend(60.0)
     assert {file.name for file in copy.iterdir()} >= finished
     monkeypatch.undo()
-    monkeypatch.setattr("aurora_lab.cluster.storage_nodes.KEPT_SEGMENTS", 1)
+    monkeypatch.setattr("aurora_lab.emulator.dataplane.storage_nodes.KEPT_SEGMENTS", 1)
     plane.watch.tend(60.0)
     assert not {file.name for file in copy.iterdir()} >= finished
     assert set(archive.segments()) >= finished
@@ -268,7 +268,7 @@ def test_a_clock_that_was_ahead_leaves_no_moment_to_come(
     archive = kind(embedded_ground.runtime, tmp_path / "backup")
     archive.begin(base)
     with monkeypatch.context() as ahead:
-        ahead.setattr("aurora_lab.cluster.archive.time", lambda: now + week)
+        ahead.setattr("aurora_lab.emulator.dataplane.archive.time", lambda: now + week)
         archive.note(now + week, {})
         assert archive.window() == (now - 60, now + week)
     again = kind(embedded_ground.runtime, tmp_path / "backup")
@@ -317,7 +317,7 @@ def content(folder: Path) -> dict[Path, int]:
     return {file: hash(file.read_bytes()) for file in folder.rglob("*") if file.is_file()}
 
 
-@pytest.mark.ci("long scenes", unless="aurora_lab/cluster/")
+@pytest.mark.ci("long scenes", unless="aurora_lab/emulator/dataplane/")
 def test_a_large_volume_has_one_base_that_moves_forward(
     cluster: SmallCluster, embedded_ground: Ground, image: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

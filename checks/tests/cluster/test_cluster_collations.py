@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from aurora_lab.cluster.layout import data_version
-from small_cluster import DATABASE, SmallCluster, shared_on_each_runtime, until
+from aurora_lab.emulator.dataplane.layout import data_version
+from support.small_cluster import DATABASE, SmallCluster, shared_on_each_runtime, until
 
 COMPRESSED = "SELECT DISTINCT pg_column_compression(x) FROM long"
 INDEXES = ("person_pkey", "plain", "expression", "libc")

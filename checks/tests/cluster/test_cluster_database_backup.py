@@ -8,13 +8,13 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.cluster import archive, database, log_copies
-from aurora_lab.cluster.archive import BackupError
-from aurora_lab.cluster.database import DatabaseBackup, DatabasePlane
-from aurora_lab.cluster.types import InstanceSpec, NotReachableError, Source
-from small_cluster import DATABASE, MASTER, Ground, SmallCluster
+from aurora_lab.emulator.dataplane import archive, database, log_copies
+from aurora_lab.emulator.dataplane.archive import BackupError
+from aurora_lab.emulator.dataplane.database import DatabaseBackup, DatabasePlane
+from aurora_lab.emulator.dataplane.types import InstanceSpec, NotReachableError, Source
+from support.small_cluster import DATABASE, MASTER, Ground, SmallCluster
 
-pytestmark = pytest.mark.ci("long scenes", unless="aurora_lab/cluster/")
+pytestmark = pytest.mark.ci("long scenes", unless="aurora_lab/emulator/dataplane/")
 SLOTS = "SELECT slot_name FROM pg_replication_slots"
 
 

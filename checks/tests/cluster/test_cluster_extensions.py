@@ -7,8 +7,8 @@ from collections.abc import Iterator
 import psycopg
 import pytest
 
-from aurora_lab.runtime.binaries import OFFERED
-from small_cluster import MASTER, SmallCluster, shared_on_each_runtime
+from aurora_lab.emulator.runtime.binaries import OFFERED
+from support.small_cluster import MASTER, SmallCluster, shared_on_each_runtime
 
 ALWAYS_OFFERED = ("btree_gin", "citext", "cube", "fuzzystrmatch", "hstore", "intarray", "ltree", "pg_trgm")
 ALWAYS_OFFERED += ("pgcrypto", "tablefunc", "unaccent")

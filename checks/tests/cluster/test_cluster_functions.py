@@ -11,13 +11,20 @@ from typing import Any
 import psycopg
 import pytest
 
-import further
-from aurora_lab.cluster.quorum import NAMES
-from aurora_lab.cluster.types import InstanceSpec, TopologyRow
-from aurora_lab.runtime.base import RuntimeUnavailableError
-from aurora_lab.runtime.binaries import find_binaries
-from running import ran
-from small_cluster import DATABASE, MASTER, SmallCluster, on_each_runtime, shared_on_each_runtime, until
+from aurora_lab.emulator.dataplane.quorum import NAMES
+from aurora_lab.emulator.dataplane.types import InstanceSpec, TopologyRow
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.binaries import find_binaries
+from support import further
+from support.running import ran
+from support.small_cluster import (
+    DATABASE,
+    MASTER,
+    SmallCluster,
+    on_each_runtime,
+    shared_on_each_runtime,
+    until,
+)
 
 COLUMNS = {
     "aurora_replica_status()": (
@@ -50,7 +57,7 @@ TOPOLOGY = (
 )
 """What Aurora's drivers ask to learn who writes and who reads."""
 
-pytestmark = further.slow("aurora_lab/cluster/sql/", "aurora_lab/runtime/rdsutils/")
+pytestmark = further.slow("aurora_lab/emulator/dataplane/sql/", "aurora_lab/emulator/runtime/rdsutils/")
 
 
 def status(cluster: SmallCluster, instance: InstanceSpec, **options: Any) -> dict[str, dict[str, Any]]:

@@ -7,8 +7,8 @@ from time import monotonic
 
 import psycopg
 
-from aurora_lab.cluster.global_plane import GlobalPlane, Link
-from small_cluster import SmallCluster, until
+from aurora_lab.emulator.dataplane.global_plane import GlobalPlane, Link
+from support.small_cluster import SmallCluster, until
 
 
 def test_what_a_stream_says_arrives_late_and_never_once_the_link_is_cut() -> None:

@@ -7,13 +7,13 @@ from pathlib import Path
 import psutil
 import pytest
 
-from aurora_lab.cluster import log_copies
-from aurora_lab.cluster.quorum import NAMES
-from aurora_lab.runtime import processes
-from aurora_lab.runtime.processes import LocalProgram, local_programs
-from small_cluster import COUNT, INSERT, SmallCluster, made, on_each_runtime, undo, until
+from aurora_lab.emulator.dataplane import log_copies
+from aurora_lab.emulator.dataplane.quorum import NAMES
+from aurora_lab.emulator.runtime import processes
+from aurora_lab.emulator.runtime.processes import LocalProgram, local_programs
+from support.small_cluster import COUNT, INSERT, SmallCluster, made, on_each_runtime, undo, until
 
-pytestmark = pytest.mark.ci("the volume after crashes", unless="aurora_lab/cluster/")
+pytestmark = pytest.mark.ci("the volume after crashes", unless="aurora_lab/emulator/dataplane/")
 
 
 def process_of(cluster: SmallCluster, node: str) -> psutil.Process:

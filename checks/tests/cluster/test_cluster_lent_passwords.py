@@ -7,9 +7,9 @@ from typing import Any
 
 import psycopg
 
-from aurora_lab.region.iam_authentication.keeper import Lending
-from aurora_lab.region.store import Store
-from small_cluster import SmallCluster
+from aurora_lab.emulator.controlplane.iam_authentication.keeper import Lending
+from aurora_lab.emulator.controlplane.store import Store
+from support.small_cluster import SmallCluster
 
 OWN = "her-own-9"
 

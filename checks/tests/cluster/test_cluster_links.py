@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.cluster.layout import link
-from small_cluster import Ground, SmallCluster, wait_until_all_have
+from aurora_lab.emulator.dataplane.layout import link
+from support.small_cluster import Ground, SmallCluster, wait_until_all_have
 
 CODES = (errno.EPERM, errno.ENOTSUP, errno.ENOSYS, errno.EMLINK, errno.EXDEV, errno.EACCES)
 """What Linux's and macOS's file systems answer that have none, or no more of them."""

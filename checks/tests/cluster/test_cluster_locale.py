@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from small_cluster import SmallCluster, shared_on_each_runtime
+from support.small_cluster import SmallCluster, shared_on_each_runtime
 
 WORDS = "(VALUES ('cake'), ('Bread'), ('apple'), ('Äpfel')) AS word (x)"
 SORTED = "Äpfel apple Bread cake"

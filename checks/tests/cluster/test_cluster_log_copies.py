@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.cluster import log_copies
-from aurora_lab.runtime.base import Runtime
-from small_cluster import SmallCluster, wait_until_all_have
+from aurora_lab.emulator.dataplane import log_copies
+from aurora_lab.emulator.runtime.base import Runtime
+from support.small_cluster import SmallCluster, wait_until_all_have
 
 
 def copied(cluster: SmallCluster, runtime: Runtime, folder: Path, *names: str) -> dict[str, Path]:

@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.cluster import upgrading
-from aurora_lab.cluster.postgresql_plane import PostgreSqlPlane
-from aurora_lab.cluster.storage_nodes import HOPELESS
-from aurora_lab.runtime.embedded import EmbeddedRuntime
-from aurora_lab.runtime.versions import OFFERED, binaries_of
-from small_cluster import DATABASE, Ground, SmallCluster, wait_until_all_have
+from aurora_lab.emulator.dataplane import upgrading
+from aurora_lab.emulator.dataplane.postgresql_plane import PostgreSqlPlane
+from aurora_lab.emulator.dataplane.storage_nodes import HOPELESS
+from aurora_lab.emulator.runtime.embedded import EmbeddedRuntime
+from aurora_lab.emulator.runtime.versions import OFFERED, binaries_of
+from support.small_cluster import DATABASE, Ground, SmallCluster, wait_until_all_have
 
 ROWS = 20_000
 

@@ -8,12 +8,19 @@ from time import monotonic
 import psutil
 import pytest
 
-import further
-from aurora_lab.cluster.types import ClusterError, NotReachableError
-from aurora_lab.runtime.processes import command_line
-from small_cluster import DATABASE, MASTER, SmallCluster, on_each_runtime, shared_on_each_runtime, until
+from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError
+from aurora_lab.emulator.runtime.processes import command_line
+from support import further
+from support.small_cluster import (
+    DATABASE,
+    MASTER,
+    SmallCluster,
+    on_each_runtime,
+    shared_on_each_runtime,
+    until,
+)
 
-pytestmark = further.slow("aurora_lab/cluster/")
+pytestmark = further.slow("aurora_lab/emulator/dataplane/")
 
 
 @on_each_runtime

@@ -7,10 +7,15 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.cluster.postgresql_plane import PostgreSqlPlane
-from aurora_lab.cluster.types import ClusterError, InstanceSpec, NotReachableError, NotTheWriterError
-from paper import PaperPlane
-from small_cluster import DATABASE, MASTER
+from aurora_lab.emulator.dataplane.postgresql_plane import PostgreSqlPlane
+from aurora_lab.emulator.dataplane.types import (
+    ClusterError,
+    InstanceSpec,
+    NotReachableError,
+    NotTheWriterError,
+)
+from support.paper import PaperPlane
+from support.small_cluster import DATABASE, MASTER
 
 ONE, TWO = InstanceSpec("one", "db-ONE", 1), InstanceSpec("two", "db-TWO", 2)
 Cluster = tuple[PostgreSqlPlane | PaperPlane, InstanceSpec, InstanceSpec]

@@ -10,12 +10,12 @@ from pathlib import Path
 import psycopg
 import pytest
 
-import further
-from aurora_lab.cluster.configuration import conninfo, passfile, quote, restore_command
-from aurora_lab.cluster.parameters import accepted
-from aurora_lab.cluster.types import InstanceSpec, ParameterError
-from aurora_lab.runtime import rdsutils
-from small_cluster import SmallCluster, on_each_runtime, until
+from aurora_lab.emulator.dataplane.configuration import conninfo, passfile, quote, restore_command
+from aurora_lab.emulator.dataplane.parameters import accepted
+from aurora_lab.emulator.dataplane.types import InstanceSpec, ParameterError
+from aurora_lab.emulator.runtime import rdsutils
+from support import further
+from support.small_cluster import SmallCluster, on_each_runtime, until
 
 
 def show(cluster: SmallCluster, instance: InstanceSpec, name: str) -> str:

@@ -9,12 +9,12 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.cluster import upgrading
-from aurora_lab.runtime import building, postgis, rdsutils
-from aurora_lab.runtime.base import RuntimeUnavailableError
-from aurora_lab.runtime.binaries import find_binaries
-from server_place import server_place
-from small_cluster import MASTER, SmallCluster, until
+from aurora_lab.emulator.dataplane import upgrading
+from aurora_lab.emulator.runtime import building, postgis, rdsutils
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.binaries import find_binaries
+from support.server_place import server_place
+from support.small_cluster import MASTER, SmallCluster, until
 
 pytestmark = [
     pytest.mark.user,

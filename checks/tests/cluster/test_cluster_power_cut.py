@@ -11,16 +11,16 @@ import psycopg
 import pytest
 
 from aurora_lab.cli.torture.nemesis import cut_power
-from aurora_lab.cluster import backup, power_cut
-from aurora_lab.cluster.backup import Backup
-from aurora_lab.cluster.database import DatabasePlane
-from aurora_lab.cluster.log_copies import finished
-from aurora_lab.cluster.quorum import NAMES, NoReadQuorumError
-from small_cluster import DATABASE, MASTER, SmallCluster, until, wait_until_all_have
+from aurora_lab.emulator.dataplane import backup, power_cut
+from aurora_lab.emulator.dataplane.backup import Backup
+from aurora_lab.emulator.dataplane.database import DatabasePlane
+from aurora_lab.emulator.dataplane.log_copies import finished
+from aurora_lab.emulator.dataplane.quorum import NAMES, NoReadQuorumError
+from support.small_cluster import DATABASE, MASTER, SmallCluster, until, wait_until_all_have
 
 SEEDS = (1, 2, 3)
 
-pytestmark = pytest.mark.ci("the volume after crashes", unless="aurora_lab/cluster/")
+pytestmark = pytest.mark.ci("the volume after crashes", unless="aurora_lab/emulator/dataplane/")
 
 
 def lose_power(cluster: SmallCluster, seed: int) -> None:
@@ -117,7 +117,7 @@ def test_a_region_that_dies_meanwhile_goes_on(cluster: SmallCluster, monkeypatch
     lose_power(cluster, 7)
     for step in ("make_standby", "_open", "power_cut.settle"):
         with monkeypatch.context() as dying:
-            dying.setattr(f"aurora_lab.cluster.promotion.{step}", died)
+            dying.setattr(f"aurora_lab.emulator.dataplane.promotion.{step}", died)
             with pytest.raises(KilledError):
                 cluster.plane.start_writer(cluster.one)
         assert cluster.plane.has_volume()

@@ -11,10 +11,10 @@ from typing import Any
 import psycopg
 import pytest
 
-from aurora_lab.cluster.log_copies import SEGMENT_BYTES
-from aurora_lab.runtime import rdsutils
-from aurora_lab.runtime.rdsutils import build
-from small_cluster import COUNT, DATABASE, INSERT, MASTER, SmallCluster, fault, made, undo, until
+from aurora_lab.emulator.dataplane.log_copies import SEGMENT_BYTES
+from aurora_lab.emulator.runtime import rdsutils
+from aurora_lab.emulator.runtime.rdsutils import build
+from support.small_cluster import COUNT, DATABASE, INSERT, MASTER, SmallCluster, fault, made, undo, until
 
 pytestmark = pytest.mark.skipif(
     rdsutils.compiled(rdsutils.MAJORS[0]) is None, reason="there is no rdsutils for this system"
@@ -226,7 +226,7 @@ def test_shared_memory_that_holds_only_zeros_takes_no_room(cluster: SmallCluster
 
 
 def test_the_library_is_of_todays_source() -> None:
-    """Where this fails: run `python -m aurora_lab.runtime.rebuild`."""
+    """Where this fails: run `python -m aurora_lab.emulator.runtime.rebuild`."""
     source = build.digest().encode()
     for name, major in product(build.TARGETS, rdsutils.MAJORS):
         assert source in (rdsutils.FOLDER / f"{name}-{major}.so").read_bytes()

@@ -11,10 +11,10 @@ import psutil
 import psycopg
 import pytest
 
-import further
-from aurora_lab.cluster import promotion
-from aurora_lab.cluster.types import ClusterError, InstanceSpec, NotTheWriterError
-from small_cluster import (
+from aurora_lab.emulator.dataplane import promotion
+from aurora_lab.emulator.dataplane.types import ClusterError, InstanceSpec, NotTheWriterError
+from support import further
+from support.small_cluster import (
     SmallCluster,
     commit_rows,
     cut_off,

@@ -10,11 +10,11 @@ from time import monotonic
 
 import pytest
 
-from aurora_lab.cluster import log_copies, readers
-from aurora_lab.cluster.quorum import NAMES
-from aurora_lab.cluster.servers import Servers
-from aurora_lab.cluster.types import ClusterError
-from small_cluster import SmallCluster, until, wait_until_all_have
+from aurora_lab.emulator.dataplane import log_copies, readers
+from aurora_lab.emulator.dataplane.quorum import NAMES
+from aurora_lab.emulator.dataplane.servers import Servers
+from aurora_lab.emulator.dataplane.types import ClusterError
+from support.small_cluster import SmallCluster, until, wait_until_all_have
 
 COUNT = "SELECT count(*) FROM acknowledged"
 INSERT = "INSERT INTO acknowledged VALUES (1)"
@@ -22,7 +22,7 @@ CHECKPOINT_BYTES = 120
 """A checkpoint's record in the log, with what fills it up."""
 FIRST, LAST = NAMES[:3], NAMES[3:]
 
-pytestmark = pytest.mark.ci("the volume after crashes", unless="aurora_lab/cluster/")
+pytestmark = pytest.mark.ci("the volume after crashes", unless="aurora_lab/emulator/dataplane/")
 
 
 def made(cluster: SmallCluster, readers: int = 1) -> SmallCluster:

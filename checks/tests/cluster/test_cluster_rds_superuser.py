@@ -10,10 +10,10 @@ from typing import Any
 import psycopg
 import pytest
 
-from aurora_lab.runtime import rdsutils
-from aurora_lab.runtime.binaries import client_bin
-from running import ran
-from small_cluster import MASTER, Ground, SmallCluster, until
+from aurora_lab.emulator.runtime import rdsutils
+from aurora_lab.emulator.runtime.binaries import client_bin
+from support.running import ran
+from support.small_cluster import MASTER, Ground, SmallCluster, until
 
 pytestmark = pytest.mark.skipif(
     rdsutils.compiled(rdsutils.MAJORS[0]) is None, reason="there is no rdsutils for this system"

@@ -5,11 +5,11 @@ from __future__ import annotations
 import psycopg
 import pytest
 
-import further
-from aurora_lab.cluster.quorum import NAMES
-from aurora_lab.cluster.types import NotReachableError, NotTheWriterError
-from aurora_lab.runtime.base import ServerStartError
-from small_cluster import DATABASE, MASTER, SmallCluster, forget_log, on_each_runtime, until
+from aurora_lab.emulator.dataplane.quorum import NAMES
+from aurora_lab.emulator.dataplane.types import NotReachableError, NotTheWriterError
+from aurora_lab.emulator.runtime.base import ServerStartError
+from support import further
+from support.small_cluster import DATABASE, MASTER, SmallCluster, forget_log, on_each_runtime, until
 
 
 def catch_up(cluster: SmallCluster, *readers: object) -> None:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from aurora_lab.cluster import log_copies
-from aurora_lab.cluster.layout import STANDBY_SIGNAL
-from aurora_lab.cluster.quorum import NAMES
-from aurora_lab.cluster.types import ClusterError, InstanceSpec
-from small_cluster import (
+from aurora_lab.emulator.dataplane import log_copies
+from aurora_lab.emulator.dataplane.layout import STANDBY_SIGNAL
+from aurora_lab.emulator.dataplane.quorum import NAMES
+from aurora_lab.emulator.dataplane.types import ClusterError, InstanceSpec
+from support.small_cluster import (
     SmallCluster,
     commit_rows,
     cut_off,
@@ -21,7 +21,7 @@ from small_cluster import (
 COUNT = "SELECT count(*) FROM acknowledged"
 TIMELINE = "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)"
 
-pytestmark = pytest.mark.ci("the volume after crashes", unless="aurora_lab/cluster/")
+pytestmark = pytest.mark.ci("the volume after crashes", unless="aurora_lab/emulator/dataplane/")
 
 
 def timeline(cluster: SmallCluster, writer: InstanceSpec) -> int:

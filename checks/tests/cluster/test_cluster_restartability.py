@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.cluster.types import InstanceSpec
-from doomed import Callers
-from small_cluster import DATABASE, MASTER, SmallCluster, on_each_runtime, until
+from aurora_lab.emulator.dataplane.types import InstanceSpec
+from support.doomed import Callers
+from support.small_cluster import DATABASE, MASTER, SmallCluster, on_each_runtime, until
 
 
 class Life:

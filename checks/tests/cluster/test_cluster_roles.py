@@ -9,7 +9,7 @@ import struct
 import psycopg
 import pytest
 
-from small_cluster import DATABASE, MASTER, SmallCluster, shared_on_each_runtime
+from support.small_cluster import DATABASE, MASTER, SmallCluster, shared_on_each_runtime
 
 DENIED = "42501"
 

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.cluster import template as module
-from aurora_lab.cluster.template import Spares, Template
-from small_cluster import Ground, until
+from aurora_lab.emulator.dataplane import template as module
+from aurora_lab.emulator.dataplane.template import Spares, Template
+from support.small_cluster import Ground, until
 
 
 @pytest.fixture

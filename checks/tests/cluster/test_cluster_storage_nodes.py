@@ -9,10 +9,10 @@ from contextlib import contextmanager
 
 import pytest
 
-from aurora_lab.cluster import log_copies
-from aurora_lab.cluster.quorum import NAMES, NoReadQuorumError
-from aurora_lab.cluster.types import InstanceSpec
-from small_cluster import (
+from aurora_lab.emulator.dataplane import log_copies
+from aurora_lab.emulator.dataplane.quorum import NAMES, NoReadQuorumError
+from aurora_lab.emulator.dataplane.types import InstanceSpec
+from support.small_cluster import (
     COUNT,
     INSERT,
     SmallCluster,
@@ -213,7 +213,7 @@ def test_a_paused_node_does_not_hold_up_a_clean_stop(cluster: SmallCluster) -> N
 
 @pytest.mark.ci("long scenes")
 def test_the_log_of_the_nodes_is_trimmed(cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("aurora_lab.cluster.storage_nodes.KEPT_SEGMENTS", 3)
+    monkeypatch.setattr("aurora_lab.emulator.dataplane.storage_nodes.KEPT_SEGMENTS", 3)
     made(cluster)
     with cluster.plane.connect(cluster.one.resource_id) as administrator:
         for _ in range(6):

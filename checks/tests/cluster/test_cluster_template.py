@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.cluster.template import Template
-from small_cluster import Ground
+from aurora_lab.emulator.dataplane.template import Template
+from support.small_cluster import Ground
 
 pytestmark = pytest.mark.user
 

@@ -8,12 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.cluster.connections import WRONG_PASSWORD
-from aurora_lab.cluster.database import DatabasePlane
-from aurora_lab.cluster.template import Template, noted
-from aurora_lab.cluster.types import ClusterError, NotReachableError, Source
-from aurora_lab.cluster.volume import begin_again
-from small_cluster import DATABASE, MASTER, Ground, SmallCluster, until
+from aurora_lab.emulator.dataplane.connections import WRONG_PASSWORD
+from aurora_lab.emulator.dataplane.database import DatabasePlane
+from aurora_lab.emulator.dataplane.template import Template, noted
+from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError, Source
+from aurora_lab.emulator.dataplane.volume import begin_again
+from support.small_cluster import DATABASE, MASTER, Ground, SmallCluster, until
 
 FUNCTIONS = "SELECT proname FROM pg_proc WHERE proname LIKE 'aurora\\_%' ORDER BY 1"
 

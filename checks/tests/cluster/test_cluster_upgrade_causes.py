@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.cluster import upgrading
-from aurora_lab.cluster.upgrading import OUTPUT, cause
-from aurora_lab.runtime import processes
-from aurora_lab.runtime.embedded import EmbeddedRuntime
-from aurora_lab.runtime.versions import binaries_of
-from small_cluster import SmallCluster, until
+from aurora_lab.emulator.dataplane import upgrading
+from aurora_lab.emulator.dataplane.upgrading import OUTPUT, cause
+from aurora_lab.emulator.runtime import processes
+from aurora_lab.emulator.runtime.embedded import EmbeddedRuntime
+from aurora_lab.emulator.runtime.versions import binaries_of
+from support.small_cluster import SmallCluster, until
 
 CONNECTING = (
     'pg_restore: connecting to new database "{database}"\npg_restore: creating {made}\npg_restore: error: '

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from aurora_lab.cluster.types import ClusterError, Master
-from small_cluster import DATABASE, MASTER, SmallCluster, on_each_runtime
+from aurora_lab.emulator.dataplane.types import ClusterError, Master
+from support.small_cluster import DATABASE, MASTER, SmallCluster, on_each_runtime
 
 pytestmark = pytest.mark.user
 

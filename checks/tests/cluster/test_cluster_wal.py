@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.cluster import archive as archive_module
-from aurora_lab.cluster import wal
-from aurora_lab.cluster.archive import Archive, Base
-from aurora_lab.cluster.mysql.backup import MySqlArchive
-from aurora_lab.cluster.wal import PAGE_BYTES
-from aurora_lab.runtime.base import Runtime
+from aurora_lab.emulator.dataplane import archive as archive_module
+from aurora_lab.emulator.dataplane import wal
+from aurora_lab.emulator.dataplane.archive import Archive, Base
+from aurora_lab.emulator.dataplane.mysql.backup import MySqlArchive
+from aurora_lab.emulator.dataplane.wal import PAGE_BYTES
+from aurora_lab.emulator.runtime.base import Runtime
 
 MB = 1 << 20
 

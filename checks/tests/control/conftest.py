@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from read_back import Shop
 
-from paper import PaperRegion, paper_region
-from paper_databases import paper_databases
-from served import Served, served_region
+from support.paper import PaperRegion, paper_region
+from support.paper_databases import paper_databases
+from support.read_back import Shop
+from support.served import Served, served_region
 
 
 @pytest.fixture

@@ -1,4 +1,4 @@
-"""A new kind of resource is a folder and one line in `region/parts.py`: its operations answer with the others."""
+"""A new kind of resource is a folder and one line in `controlplane/parts.py`: its operations answer with the others."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from pkgutil import resolve_name
 from threading import Thread
 from typing import Any
 
-from aurora_lab.region.parts import PARTS
-from aurora_lab.region.rds.provider import RdsProvider, rds_provider
-from aurora_lab.region.state.part import Actions, Part
-from operations import Operations
-from paper import paper_region
+from aurora_lab.emulator.controlplane.parts import PARTS
+from aurora_lab.emulator.controlplane.rds.provider import RdsProvider, rds_provider
+from aurora_lab.emulator.controlplane.state.part import Actions, Part
+from support.operations import Operations
+from support.paper import paper_region
 
 
 class IntegrationActions(Actions):

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 from botocore.exceptions import ClientError
 
-from served import Served, served_region
-from waiting import eventually
+from support.served import Served, served_region
+from support.waiting import eventually
 
 ALARM: dict[str, Any] = {
     "AlarmName": "orders",

@@ -7,14 +7,14 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from paper_regions import AWAY, open_away, paper_lab
 
-from aurora_lab.region.clusters.documents import new_retained
-from aurora_lab.region.clusters.snapshots import SnapshotKeeper
-from aurora_lab.region.state.clock import timestamp
-from aurora_lab.runtime.ports import free_server_port
-from paper import PaperRegion, paper_region
-from waiting import eventually
+from aurora_lab.emulator.controlplane.clusters.documents import new_retained
+from aurora_lab.emulator.controlplane.clusters.snapshots import SnapshotKeeper
+from aurora_lab.emulator.controlplane.state.clock import timestamp
+from aurora_lab.emulator.runtime.ports import free_server_port
+from support.paper import PaperRegion, paper_region
+from support.paper_regions import AWAY, open_away, paper_lab
+from support.waiting import eventually
 
 
 def snapshots(region: PaperRegion, **asked: Any) -> list[dict[str, Any]]:
@@ -77,7 +77,7 @@ def test_a_copy_that_is_deleted_is_given_up(region: PaperRegion, monkeypatch: py
         assert go_on.wait(10)
         target.mkdir(parents=True)
 
-    monkeypatch.setattr("aurora_lab.region.clusters.snapshots.copy_image", slowly)
+    monkeypatch.setattr("aurora_lab.emulator.controlplane.clusters.snapshots.copy_image", slowly)
     asked = {"SourceDBClusterSnapshotIdentifier": "monday", "TargetDBClusterSnapshotIdentifier": "copy"}
     region.rds("CopyDBClusterSnapshot", **asked)
     assert begun.wait(10)
@@ -145,7 +145,7 @@ def test_a_copy_waits_for_the_region_that_it_comes_from(
         assert home.rds.refused("CopyDBClusterSnapshot", **asked)[0] == "ServiceUnavailable"
         home.store.delete("Region", "down")
         with monkeypatch.context() as patch:
-            patch.setattr("aurora_lab.region.clusters.snapshots.copy_image", interrupted)
+            patch.setattr("aurora_lab.emulator.controlplane.clusters.snapshots.copy_image", interrupted)
             home.rds("CopyDBClusterSnapshot", **asked)
             home.part(SnapshotKeeper).finish()
     with paper_region(tmp_path, home.planes) as again:

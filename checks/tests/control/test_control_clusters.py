@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.cluster.types import InstanceSpec
-from aurora_lab.region.api.errors import AwsError
-from aurora_lab.region.clusters import worker
-from aurora_lab.runtime.ports import free_server_port
-from paper import PaperRegion, paper_region
-from waiting import eventually
+from aurora_lab.emulator.controlplane.api.errors import AwsError
+from aurora_lab.emulator.controlplane.clusters import worker
+from aurora_lab.emulator.dataplane.types import InstanceSpec
+from aurora_lab.emulator.runtime.ports import free_server_port
+from support.paper import PaperRegion, paper_region
+from support.waiting import eventually
 
 
 def test_a_cluster_has_one_writer_and_readers(region: PaperRegion) -> None:

@@ -7,9 +7,9 @@ from unittest.mock import Mock
 
 import pytest
 
-from aurora_lab.region.dsql.clusters import DAY_SECONDS, DELETED, DsqlCluster, Recovery
-from aurora_lab.region.state.clock import timestamp
-from served import Served
+from aurora_lab.emulator.controlplane.dsql.clusters import DAY_SECONDS, DELETED, DsqlCluster, Recovery
+from aurora_lab.emulator.controlplane.state.clock import timestamp
+from support.served import Served
 
 
 @pytest.mark.parametrize(("days_ago", "stays"), [(1.9, True), (2.1, False)])

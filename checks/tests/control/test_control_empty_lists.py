@@ -6,10 +6,10 @@ from collections.abc import Iterator
 
 import pytest
 
-from aurora_lab.region.api.errors import AwsError
-from aurora_lab.region.api.models import service_model
-from aurora_lab.region.interfaces import operations
-from paper import PaperRegion, paper_region
+from aurora_lab.emulator.controlplane.api.errors import AwsError
+from aurora_lab.emulator.controlplane.api.models import service_model
+from aurora_lab.emulator.controlplane.interfaces import operations
+from support.paper import PaperRegion, paper_region
 
 
 @pytest.fixture(scope="module")

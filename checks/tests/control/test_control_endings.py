@@ -10,15 +10,15 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.region import snapshots as snapshot_keeper
-from aurora_lab.region.api.errors import AwsError
-from aurora_lab.region.clusters import steps
-from aurora_lab.region.clusters.snapshots import SnapshotKeeper
-from aurora_lab.region.state.retries import Retries
-from aurora_lab.runtime.base import ToolError
-from paper import PaperPlane, PaperRegion, paper_region
-from paper_databases import paper_databases
-from waiting import eventually
+from aurora_lab.emulator.controlplane import snapshots as snapshot_keeper
+from aurora_lab.emulator.controlplane.api.errors import AwsError
+from aurora_lab.emulator.controlplane.clusters import steps
+from aurora_lab.emulator.controlplane.clusters.snapshots import SnapshotKeeper
+from aurora_lab.emulator.controlplane.state.retries import Retries
+from aurora_lab.emulator.runtime.base import ToolError
+from support.paper import PaperPlane, PaperRegion, paper_region
+from support.paper_databases import paper_databases
+from support.waiting import eventually
 
 REFUSED = "initdb failed: it may not be run"
 

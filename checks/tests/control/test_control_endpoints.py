@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from paper_regions import paper_lab
-
-from paper import PaperRegion
+from support.paper import PaperRegion
+from support.paper_regions import paper_lab
 
 
 def statuses(region: PaperRegion, cluster: str) -> dict[str, str]:

@@ -8,13 +8,13 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.region.api.dispatch import method_name
-from aurora_lab.region.api.errors import AwsError
-from aurora_lab.region.api.models import service_model
-from aurora_lab.region.interfaces import operations
-from aurora_lab.region.rds import provider
-from aurora_lab.region.rds.provider import RdsProvider
-from paper import PaperRegion, paper_region
+from aurora_lab.emulator.controlplane.api.dispatch import method_name
+from aurora_lab.emulator.controlplane.api.errors import AwsError
+from aurora_lab.emulator.controlplane.api.models import service_model
+from aurora_lab.emulator.controlplane.interfaces import operations
+from aurora_lab.emulator.controlplane.rds import provider
+from aurora_lab.emulator.controlplane.rds.provider import RdsProvider
+from support.paper import PaperRegion, paper_region
 
 NEEDED: dict[str, dict[str, str]] = {
     "DescribeDBClusterBacktracks": {"DBClusterIdentifier": "shop"},

@@ -7,9 +7,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from paper_regions import paper_lab
 
-from paper import LOGIN, PaperRegion
+from support.paper import LOGIN, PaperRegion
+from support.paper_regions import paper_lab
 
 POSTGRESQL = "aurora-postgresql"
 

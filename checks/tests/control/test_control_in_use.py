@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 from moto.ec2.models import ec2_backends
 
-from aurora_lab.region.security_groups.ec2 import same_names
-from served import Served, served_region
-from stub_region import client_error
-from waiting import eventually
+from aurora_lab.emulator.controlplane.security_groups.ec2 import same_names
+from support.served import Served, served_region
+from support.stub_region import client_error
+from support.waiting import eventually
 
 LOGIN = {"MasterUsername": "teacher", "MasterUserPassword": "correct-horse-9"}
 

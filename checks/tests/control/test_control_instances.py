@@ -10,11 +10,11 @@ from typing import Any
 import pytest
 from cryptography import x509
 
-from aurora_lab.region.api.errors import AwsError
-from aurora_lab.region.clusters.maintenance import is_open
-from paper import PaperRegion
-from paper_databases import paper_databases
-from waiting import eventually
+from aurora_lab.emulator.controlplane.api.errors import AwsError
+from aurora_lab.emulator.controlplane.clusters.maintenance import is_open
+from support.paper import PaperRegion
+from support.paper_databases import paper_databases
+from support.waiting import eventually
 
 ROLE = "arn:aws:iam::123456789012:role/monitor"
 COMBINATION, VALUE = "InvalidParameterCombination: ", "InvalidParameterValue: "

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from paper import paper_region
-from waiting import eventually
+from support.paper import paper_region
+from support.waiting import eventually
 
 HOST = re.compile(r"[\w.-]+\.rds\.amazonaws\.com")
 LISTS = (

@@ -13,10 +13,10 @@ import pytest
 from botocore.exceptions import ClientError
 
 import aurora_lab
-from aurora_lab.region.api import dispatch, known_parameters
-from aurora_lab.region.interfaces import PROVIDERS
-from paper import LOGIN
-from served import Served, served_region
+from aurora_lab.emulator.controlplane.api import dispatch, known_parameters
+from aurora_lab.emulator.controlplane.interfaces import PROVIDERS
+from support.paper import LOGIN
+from support.served import Served, served_region
 
 CLUSTER = {"DBClusterIdentifier": "new", "Engine": "aurora-postgresql", **LOGIN}
 SCALING = {"MinCapacity": 0, "MaxCapacity": 2, "SecondsUntilAutoPause": 600}

@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 from botocore.exceptions import ClientError
 
-from aurora_lab.region.notifications import CONSOLE, ON_THE_BUS, SOURCES
-from aurora_lab.region.state.events import DATABASE_EVENTS, EVENTS, MULTI_AZ_EVENTS
-from served import Served, served_region
+from aurora_lab.emulator.controlplane.notifications import CONSOLE, ON_THE_BUS, SOURCES
+from aurora_lab.emulator.controlplane.state.events import DATABASE_EVENTS, EVENTS, MULTI_AZ_EVENTS
+from support.served import Served, served_region
 
 
 def texts(notices: list[dict[str, Any]]) -> list[str]:

@@ -10,15 +10,15 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.cluster.plane import Pulse
-from aurora_lab.region.workers import quiet
-from aurora_lab.region.workers import worker as workers
-from aurora_lab.region.workers.meters import Meters
-from aurora_lab.region.workers.quiet import Quiet
-from aurora_lab.region.workers.worker import Worker
-from paper import PaperPlane, PaperRegion
-from paper_databases import paper_databases
-from waiting import eventually
+from aurora_lab.emulator.controlplane.controllers import quiet
+from aurora_lab.emulator.controlplane.controllers import worker as workers
+from aurora_lab.emulator.controlplane.controllers.meters import Meters
+from aurora_lab.emulator.controlplane.controllers.quiet import Quiet
+from aurora_lab.emulator.controlplane.controllers.worker import Worker
+from aurora_lab.emulator.dataplane.plane import Pulse
+from support.paper import PaperPlane, PaperRegion
+from support.paper_databases import paper_databases
+from support.waiting import eventually
 
 HOUR = 3600.0
 STILL = Pulse(1000, "", 0.0)
@@ -51,7 +51,7 @@ def watched(region: PaperRegion, monkeypatch: pytest.MonkeyPatch) -> Watched:
     monkeypatch.setattr(Meters, "due", lambda _meters: True)
     monkeypatch.setattr(Meters, "until_due", lambda _meters: HOUR)
     monkeypatch.setattr(quiet, "STILL_SECONDS", 0.0)
-    monkeypatch.setattr("aurora_lab.region.clusters.worker.COUNT_SECONDS", 0.0)
+    monkeypatch.setattr("aurora_lab.emulator.controlplane.clusters.worker.COUNT_SECONDS", 0.0)
     monkeypatch.setattr(workers, "LONGEST_QUIET", HOUR)
     monkeypatch.setattr(workers, "MEASURE_SECONDS", 0.01)
     return found

@@ -7,7 +7,8 @@ wait, a status that they don't know ends them with an error; so does another err
 from __future__ import annotations
 
 import pytest
-from read_back import (
+
+from support.read_back import (
     AURORA,
     AUTH,
     GROUP,
@@ -24,8 +25,7 @@ from read_back import (
     as_asked,
     unlike,
 )
-
-from waiting import eventually
+from support.waiting import eventually
 
 OTHER_GROUP = ["sg-0a0b0c0d0e0f0a0b0"]
 ADVANCED = {"EnablePerformanceInsights": True, "PerformanceInsightsRetentionPeriod": 465}

@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from paper import LOGIN, PaperRegion, paper_region
-from waiting import eventually
+from support.paper import LOGIN, PaperRegion, paper_region
+from support.waiting import eventually
 
 POSTGRESQL = "aurora-postgresql"
 VALUE, COMBINATION, STATE = (

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.region.api.errors import AwsError
-from paper import LOGIN, PaperRegion
-from waiting import eventually
+from aurora_lab.emulator.controlplane.api.errors import AwsError
+from support.paper import LOGIN, PaperRegion
+from support.waiting import eventually
 
 ROLE = "arn:aws:iam::123456789012:role/monitor"
 ADVANCED = {"EnablePerformanceInsights": True, "PerformanceInsightsRetentionPeriod": 465}

@@ -8,16 +8,16 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from aurora_lab.cluster.plane import Pulse
-from aurora_lab.cluster.quorum import NAMES
-from aurora_lab.region.clusters import steps, worker
-from aurora_lab.region.clusters.maintenance import is_open
-from aurora_lab.region.clusters.worker import ClusterWorker
-from aurora_lab.region.workers import worker as workers
-from aurora_lab.region.workers.worker import Background, until_open
-from aurora_lab.runtime.patience import wait_until
-from paper import PaperPlane, PaperRegion
-from waiting import eventually
+from aurora_lab.emulator.controlplane.clusters import steps, worker
+from aurora_lab.emulator.controlplane.clusters.maintenance import is_open
+from aurora_lab.emulator.controlplane.clusters.worker import ClusterWorker
+from aurora_lab.emulator.controlplane.controllers import worker as workers
+from aurora_lab.emulator.controlplane.controllers.worker import Background, until_open
+from aurora_lab.emulator.dataplane.plane import Pulse
+from aurora_lab.emulator.dataplane.quorum import NAMES
+from aurora_lab.emulator.runtime.patience import wait_until
+from support.paper import PaperPlane, PaperRegion
+from support.waiting import eventually
 
 BEATS = 5
 """Looks at a cluster that has a server, in which nobody looks at the others."""

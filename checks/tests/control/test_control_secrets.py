@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.region.managed_passwords import NoSecretError, login_in
-from served import served_region
+from aurora_lab.emulator.controlplane.managed_passwords import NoSecretError, login_in
+from support.served import served_region
 
 
 def test_secrets_outlive_the_regions_process(tmp_path: Path) -> None:

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from read_back import AURORA, GROUP, SUPPORT, TAGS, Asked, Shop, unlike
-
-from waiting import eventually
+from support.read_back import AURORA, GROUP, SUPPORT, TAGS, Asked, Shop, unlike
+from support.waiting import eventually
 
 
 def test_a_restored_cluster_has_its_new_password_before_its_first_instance(shop: Shop) -> None:

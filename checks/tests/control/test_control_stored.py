@@ -5,9 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.region.proxies.documents import POOL
-from aurora_lab.region.resources.documents import PROXY
-from paper import paper_region
+from aurora_lab.emulator.controlplane.proxies.documents import POOL
+from aurora_lab.emulator.controlplane.resources.documents import PROXY
+from support.paper import paper_region
 
 
 def proxy(name: str, target: str) -> Any:

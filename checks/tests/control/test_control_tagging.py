@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 from botocore.exceptions import ClientError
 
-from aurora_lab.region.dsql.clusters import KIND as DSQL_CLUSTER
-from served import Served
+from aurora_lab.emulator.controlplane.dsql.clusters import KIND as DSQL_CLUSTER
+from support.served import Served
 
 LOGIN = {"MasterUsername": "teacher", "MasterUserPassword": "correct-horse-9"}
 

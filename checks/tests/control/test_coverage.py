@@ -10,8 +10,8 @@ from click.testing import CliRunner
 
 import aurora_lab
 from aurora_lab.cli.main import main
-from aurora_lab.region.interfaces import PROVIDERS, operations
-from aurora_lab.runtime import rdsutils
+from aurora_lab.emulator.controlplane.interfaces import PROVIDERS, operations
+from aurora_lab.emulator.runtime import rdsutils
 
 PACKAGE = Path(aurora_lab.__file__).parent
 MISSING = (

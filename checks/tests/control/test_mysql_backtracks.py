@@ -6,12 +6,12 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import pytest
-from mysql_paper import with_writer
 
-from aurora_lab.region.api.errors import AwsError
-from aurora_lab.region.clusters import steps
-from paper import PaperRegion
-from waiting import eventually
+from aurora_lab.emulator.controlplane.api.errors import AwsError
+from aurora_lab.emulator.controlplane.clusters import steps
+from support.mysql_paper import with_writer
+from support.paper import PaperRegion
+from support.waiting import eventually
 
 SHOP = {"DBClusterIdentifier": "shop"}
 GROUP = {"DBClusterParameterGroupName": "mine"}

@@ -6,11 +6,11 @@ import socket
 from typing import Any
 
 import pytest
-from mysql_paper import MYSQL, create, with_writer
 
-from aurora_lab.runtime.mysql.versions import DEFAULT
-from paper import PaperRegion
-from waiting import eventually
+from aurora_lab.emulator.runtime.mysql.versions import DEFAULT
+from support.mysql_paper import MYSQL, create, with_writer
+from support.paper import PaperRegion
+from support.waiting import eventually
 
 COMBINATION, VALUE = "InvalidParameterCombination", "InvalidParameterValue"
 OLDER = "8.0.mysql_aurora.3.05.2"

@@ -9,9 +9,9 @@ from typing import Any
 
 from botocore.exceptions import ClientError
 
-from served import Served
-from stub_region import client_error
-from waiting import eventually
+from support.served import Served
+from support.stub_region import client_error
+from support.waiting import eventually
 
 ENGINE, GROUP, CLUSTER = "aurora-mysql", "doc-example-group", "doc-example-aurora"
 

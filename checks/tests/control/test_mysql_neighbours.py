@@ -6,15 +6,15 @@ from datetime import UTC, datetime
 from typing import Any
 
 import pytest
-from mysql_paper import create, with_writer
 
-from aurora_lab.region.lab.faults import FaultError, do_fault
-from aurora_lab.region.lab.status import Measuring, clusters_status
-from aurora_lab.region.state.events import notify
-from aurora_lab.runtime.mysql.versions import DEFAULT
-from paper import PaperRegion
-from served import Served
-from waiting import eventually
+from aurora_lab.emulator.controlplane.lab_api.faults import FaultError, do_fault
+from aurora_lab.emulator.controlplane.lab_api.status import Measuring, clusters_status
+from aurora_lab.emulator.controlplane.state.events import notify
+from aurora_lab.emulator.runtime.mysql.versions import DEFAULT
+from support.mysql_paper import create, with_writer
+from support.paper import PaperRegion
+from support.served import Served
+from support.waiting import eventually
 
 NOT_HERE = "not offered by this local region for aurora-mysql"
 

@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 
 import aurora_lab
-from aurora_lab.region.api.dispatch import RequestRules, method_name, pages_of
-from aurora_lab.region.api.models import service_model
-from aurora_lab.region.interfaces import members
-from aurora_lab.region.rds.provider import RdsProvider
+from aurora_lab.emulator.controlplane.api.dispatch import RequestRules, method_name, pages_of
+from aurora_lab.emulator.controlplane.api.models import service_model
+from aurora_lab.emulator.controlplane.interfaces import members
+from aurora_lab.emulator.controlplane.rds.provider import RdsProvider
 
 PACKAGE = Path(aurora_lab.__file__).parent
 
@@ -29,7 +29,7 @@ WITHOUT_TABLE = {
 def tables() -> dict[str, RequestRules]:
     """Every table of the region, by the place where it stands."""
     found = {}
-    for path in sorted((PACKAGE / "region").rglob("*.py")):
+    for path in sorted((PACKAGE / "emulator/controlplane").rglob("*.py")):
         if " = RequestRules(" in path.read_text(encoding="utf-8"):
             name = ".".join(path.relative_to(PACKAGE.parent).with_suffix("").parts)
             for variable, value in vars(import_module(name)).items():

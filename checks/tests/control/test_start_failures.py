@@ -6,13 +6,13 @@ import secrets
 from typing import NoReturn
 
 import pytest
-from mysql_paper import MYSQL, create
 
-from aurora_lab.region.clusters import steps
-from aurora_lab.runtime.base import ToolError
-from aurora_lab.runtime.errors import PermanentStartError
-from paper import PaperPlane, PaperRegion
-from waiting import eventually
+from aurora_lab.emulator.controlplane.clusters import steps
+from aurora_lab.emulator.runtime.base import ToolError
+from aurora_lab.emulator.runtime.errors import PermanentStartError
+from support.mysql_paper import MYSQL, create
+from support.paper import PaperPlane, PaperRegion
+from support.waiting import eventually
 
 CAUSE = "the option is not supported"
 
@@ -37,7 +37,7 @@ def test_permanent_error_fails_at_once_with_one_event(
     assert len(reports(region)) == 1
 
 
-@pytest.mark.ci("retries that last seconds", unless="aurora_lab/region/workers/")
+@pytest.mark.ci("retries that last seconds", unless="aurora_lab/emulator/controlplane/controllers/")
 def test_error_with_a_random_folder_is_not_reported_at_each_retry(
     region: PaperRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -7,7 +7,7 @@ from pathlib import Path
 from types import FrameType
 
 import aurora_lab
-from served import served_region
+from support.served import served_region
 
 PACKAGE = str(Path(aurora_lab.__file__).parent)
 MOST_FILES = 30

@@ -8,11 +8,11 @@ import pytest
 from playwright.sync_api import Page, Route, expect, sync_playwright
 
 from aurora_lab.course.classroom import as_json, for_the_room, look
-from aurora_lab.course.night.record import Night, keep
 from aurora_lab.course.places import find_places, read_catalog
-from aurora_lab.region.home import Home
-from browser_session import ARGUMENTS, chromium
-from hub_session import WORKSHOP
+from aurora_lab.course.shift.record import Night, keep
+from aurora_lab.emulator.controlplane.home import Home
+from support.browser_session import ARGUMENTS, chromium
+from support.hub_session import WORKSHOP
 
 NAME = "<img src=x onerror=document.title='run'>"
 INCOME = [[100, 100], [50, 100], [0, 100]]

@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.grading.grade import Result
 from aurora_lab.course.notebooks import Notebook, NotebookError
 from aurora_lab.course.own_words import (
     MARK,
@@ -21,8 +20,9 @@ from aurora_lab.course.own_words import (
     write_own,
 )
 from aurora_lab.course.places import Places, find_places
-from aurora_lab.course.submissions.class_words import ClassWords
-from aurora_lab.course.submissions.people import Person, Roster
+from aurora_lab.grader.grade import Result
+from aurora_lab.grader.submissions.class_words import ClassWords
+from aurora_lab.grader.submissions.people import Person, Roster
 
 PLACES = find_places()
 SEED = "autumn"

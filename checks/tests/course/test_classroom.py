@@ -26,10 +26,10 @@ from aurora_lab.course.classroom import (
     look,
     predictions,
 )
-from aurora_lab.course.night.record import Night, Outcome, keep
 from aurora_lab.course.places import find_places, read_catalog
 from aurora_lab.course.progress import LessonRecord, Progress
-from aurora_lab.region.home import Home
+from aurora_lab.course.shift.record import Night, Outcome, keep
+from aurora_lab.emulator.controlplane.home import Home
 
 
 @pytest.fixture

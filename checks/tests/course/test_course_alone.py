@@ -8,15 +8,15 @@ from collections.abc import Iterator
 import pytest
 from IPython.core.inputtransformer2 import TransformerManager
 
-import further
 from aurora_lab.course import checkpoint, notebooks
 from aurora_lab.course.alone import alone
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import CourseError, find_places, read_catalog
 from aurora_lab.course.plaintext import Runner
 from aurora_lab.course.source import only_solution
-from lesson_sources import skip_without_mysql
-from local_region import LocalRegion, local_region
+from support import further
+from support.lesson_sources import skip_without_mysql
+from support.local_region import LocalRegion, local_region
 
 PLACES = find_places()
 EXERCISES = [exercise for lesson in read_catalog(PLACES.lessons) for exercise in lesson.exercises]

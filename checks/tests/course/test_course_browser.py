@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Locator, Page, expect
 
-from browser_session import SECONDS, browser_page, cell, opened_lab, run, says
+from support.browser_session import SECONDS, browser_page, cell, opened_lab, run, says
 
 pytestmark = [pytest.mark.browser, pytest.mark.timeout(300)]
 

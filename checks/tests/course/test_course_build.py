@@ -13,9 +13,7 @@ from typing import Any
 import click.testing
 import pytest
 
-from aurora_lab.cli.main import main
-from aurora_lab.course import notebooks
-from aurora_lab.course.authoring.build import (
+from aurora_lab.cli.authoring.build import (
     build,
     build_lesson,
     build_solution,
@@ -23,13 +21,15 @@ from aurora_lab.course.authoring.build import (
     unsolved,
     without_outputs,
 )
-from aurora_lab.course.authoring.handout import instructor_notes
-from aurora_lab.course.authoring.lint import lint
+from aurora_lab.cli.authoring.handout import instructor_notes
+from aurora_lab.cli.authoring.lint import lint
+from aurora_lab.cli.main import main
+from aurora_lab.course import notebooks
 from aurora_lab.course.cards import Card, Mood
 from aurora_lab.course.exercises import Lesson, Prediction, Wrong, load_lesson
 from aurora_lab.course.places import VARIABLE, Places, find_places
 from aurora_lab.course.source import Cell, Source, read_source, solution
-from lesson_sources import copied, source_of
+from support.lesson_sources import copied, source_of
 
 NUMBERS = find_places().numbers()
 

@@ -12,7 +12,7 @@ import pytest
 
 from aurora_lab.course.checker import Checker, CheckerGoneError
 from aurora_lab.course.places import VARIABLE, CourseError
-from aurora_lab.region.home import Home, RegionInfo
+from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 
 pytestmark = pytest.mark.user
 

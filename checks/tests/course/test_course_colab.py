@@ -14,8 +14,7 @@ from typing import Any
 import pytest
 from IPython.core import inputtransformer2 as rules
 
-from aurora_lab.course import notebooks
-from aurora_lab.course.authoring.build import (
+from aurora_lab.cli.authoring.build import (
     INSTALL_ID,
     build,
     build_lesson,
@@ -23,13 +22,14 @@ from aurora_lab.course.authoring.build import (
     keep_outputs,
     repository,
 )
+from aurora_lab.course import notebooks
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.ipython_changes import read_captures
 from aurora_lab.course.places import find_places
 from aurora_lab.course.source import read_source
-from aurora_lab.view.live_map import LiveMap
-from aurora_lab.view.picture import ClusterMap
-from lesson_sources import copied
+from aurora_lab.course.views.live_map import LiveMap
+from aurora_lab.course.views.picture import ClusterMap
+from support.lesson_sources import copied
 
 PLACES = find_places()
 ADDRESS = "https://github.com/example/learn-aurora"

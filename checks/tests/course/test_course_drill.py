@@ -11,7 +11,7 @@ import pytest
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.region_view import SqlError
-from aurora_lab.course.stages.drill import DrilledCluster, drill_cell
+from aurora_lab.course.scenarios.drill import DrilledCluster, drill_cell
 
 EXERCISE = load_lesson(find_places().check_file("08"))["08.9"]
 START = datetime(2026, 1, 1, tzinfo=UTC)

@@ -11,12 +11,12 @@ import matplotlib.pyplot as plt
 import psycopg
 import pytest
 
-import further
 from aurora_lab.course import waiting
 from aurora_lab.course.lab import Lab
-from aurora_lab.course.stages import errands
+from aurora_lab.course.scenarios import errands
 from aurora_lab.course.waiting import StillWaitingError
-from local_region import LocalRegion, eventually, local_region
+from support import further
+from support.local_region import LocalRegion, eventually, local_region
 
 TABLE = "CREATE TABLE IF NOT EXISTS orders (id integer PRIMARY KEY)"
 COUNT = "SELECT count(*) FROM orders WHERE id BETWEEN %s AND %s"

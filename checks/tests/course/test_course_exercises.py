@@ -20,7 +20,7 @@ from aurora_lab.course.exercises import (
 )
 from aurora_lab.course.places import CourseError
 from aurora_lab.course.region_view import RegionGoneError, SqlError
-from own_clock import Clock
+from support.own_clock import Clock
 
 CHECKS = """
 from aurora_lab.course.exercises import Mistake, Passed, exercise

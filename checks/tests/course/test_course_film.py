@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 from xml.etree import ElementTree
 
-from aurora_lab.course.authoring import film
+from aurora_lab.cli.authoring import film
 from aurora_lab.course.places import find_places
 
 PLACES = find_places()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from aurora_lab.region.state.region_state import Journal
+from aurora_lab.emulator.controlplane.state.region_state import Journal
 
 WRITER, READER = "c.cluster-x.us-west-2.rds.amazonaws.com", "c.cluster-ro-x.us-west-2.rds.amazonaws.com"
 

@@ -12,7 +12,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from aurora_lab.course.grading.kernel import (
+from aurora_lab.grader.kernel import (
     GradingKernel,
     KernelDiedError,
     TooLoudError,
@@ -20,7 +20,7 @@ from aurora_lab.course.grading.kernel import (
     one_line,
     write_connection,
 )
-from aurora_lab.course.grading.sandbox import Job, KeptSandbox
+from aurora_lab.grader.sandbox import Job, KeptSandbox
 
 pytestmark = pytest.mark.user
 

@@ -19,9 +19,9 @@ from aurora_lab.course.checker import CheckerGoneError
 from aurora_lab.course.lab import RAISE_VARIABLE, CheckFailedError, Lab
 from aurora_lab.course.places import VARIABLE, CourseError
 from aurora_lab.course.progress import LessonRecord, Progress
-from aurora_lab.region.home import Home, RegionInfo
-from aurora_lab.region.outside import client
-from running import ran
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.home import Home, RegionInfo
+from support.running import ran
 
 ABOUT = {
     "id": "99.1",
@@ -254,7 +254,7 @@ def test_a_fault_is_shown_once_wherever_in_a_cell_it_is(tmp_path: Path) -> None:
 from pathlib import Path
 from IPython.core.interactiveshell import InteractiveShell
 from aurora_lab.course.lab import Lab
-from aurora_lab.region.home import Home
+from aurora_lab.emulator.controlplane.home import Home
 lab = Lab(Home(Path({str(tmp_path)!r})), dict, None)
 InteractiveShell.instance(user_ns={{"lab": lab}}).run_cell({cell!r} + "\\nlab.mend()")
 InteractiveShell.instance().run_cell({cell!r})

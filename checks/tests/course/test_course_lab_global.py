@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from aurora_lab.course import waiting
-from aurora_lab.course.stages import cluster
-from own_clock import Clock
+from aurora_lab.course.scenarios import cluster
+from support.own_clock import Clock
 
 ARN = "arn:aws:rds:{}:123456789012:cluster:shop"
 

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.course.stages.lesson_17 import BIDDERS, first_row, had_caught_up
+from aurora_lab.course.scenarios.lesson_17 import BIDDERS, first_row, had_caught_up
 
 ROW = (7, 100, "hammer-2")
 NAMED = dict(zip(("lot", "price", "by"), ROW, strict=True))

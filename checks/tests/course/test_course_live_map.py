@@ -12,15 +12,15 @@ import pexpect  # type: ignore[import-untyped]
 import pytest
 from jupyter_client.manager import start_new_kernel
 
-import further
-from aurora_lab.region.outside import client
-from aurora_lab.runtime.patience import Patience
-from local_region import LocalRegion, local_region
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.runtime.patience import Patience
+from support import further
+from support.local_region import LocalRegion, local_region
 
 SECONDS = 60.0
 WIDGET_VIEW = "application/vnd.jupyter.widget-view+json"
 
-pytestmark = [further.slow("aurora_lab/view/"), pytest.mark.timeout(240)]
+pytestmark = [further.slow("aurora_lab/course/views/"), pytest.mark.timeout(240)]
 
 
 @pytest.fixture(scope="module")

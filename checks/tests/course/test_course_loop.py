@@ -14,7 +14,7 @@ from aurora_lab.course.notebooks import Notebook
 from aurora_lab.course.places import CourseError
 from aurora_lab.course.plaintext import cells_of, replace_answer, to_text
 from aurora_lab.course.progress import LessonRecord, Progress
-from aurora_lab.region.home import Home
+from aurora_lab.emulator.controlplane.home import Home
 
 
 class FakeChecker:

@@ -12,10 +12,10 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-from aurora_lab.view.live_map import Frames
-from aurora_lab.view.picture import draw
-from aurora_lab.view.terminal_map import terminal_map
-from aurora_lab.view.words import changes, connection_line
+from aurora_lab.course.views.live_map import Frames
+from aurora_lab.course.views.picture import draw
+from aurora_lab.course.views.terminal_map import terminal_map
+from aurora_lab.course.views.words import changes, connection_line
 
 ZONES = ["us-west-2a", "us-west-2b", "us-west-2c"]
 SVG = "{http://www.w3.org/2000/svg}"

@@ -7,8 +7,8 @@ import re
 import pytest
 from playwright.sync_api import Page, expect
 
-from browser_session import SECONDS, cell, run, says
-from local_region import eventually
+from support.browser_session import SECONDS, cell, run, says
+from support.local_region import eventually
 
 pytestmark = [pytest.mark.ci("lessons in a browser"), pytest.mark.browser, pytest.mark.timeout(300)]
 

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 from playwright.sync_api import Page, sync_playwright
 
-from aurora_lab.view import live_map
-from browser_session import ARGUMENTS, chromium
+from aurora_lab.course.views import live_map
+from support.browser_session import ARGUMENTS, chromium
 
 pytestmark = [pytest.mark.browser]
 

@@ -13,11 +13,11 @@ import pytest
 
 from aurora_lab.course import notebooks
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.grading.fresh_region import fresh_region
 from aurora_lab.course.lab import RAISE_VARIABLE
 from aurora_lab.course.places import find_places
-from lesson_sources import copied
-from running import ran
+from aurora_lab.grader.fresh_region import fresh_region
+from support.lesson_sources import copied
+from support.running import ran
 
 PLACES = find_places()
 NUMBERS = PLACES.numbers()

@@ -13,14 +13,14 @@ import pytest
 
 from aurora_lab.course import notebooks
 from aurora_lab.course.classroom import look
-from aurora_lab.course.grading.grade import Options, grade
-from aurora_lab.course.grading.items import BY_CHECKPOINT
 from aurora_lab.course.places import VARIABLE, Places, first_open, read_catalog
 from aurora_lab.course.plaintext import Runner
 from aurora_lab.course.progress import LessonRecord, Progress
-from aurora_lab.region.outside.environment import enter, program_folders
-from local_region import LocalRegion, local_region
-from running import ran
+from aurora_lab.emulator.client.environment import enter, program_folders
+from aurora_lab.grader.grade import Options, grade
+from aurora_lab.grader.items import BY_CHECKPOINT
+from support.local_region import LocalRegion, local_region
+from support.running import ran
 
 SECONDS = 180.0
 

@@ -10,7 +10,7 @@ import pytest
 from IPython.core.interactiveshell import InteractiveShell
 from IPython.core.pylabtools import select_figure_formats
 
-from aurora_lab.view.plots import SHARP, follow_theme
+from aurora_lab.course.views.plots import SHARP, follow_theme
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure

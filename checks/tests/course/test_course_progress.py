@@ -9,7 +9,7 @@ import pytest
 
 from aurora_lab.course.places import find_places, first_open, read_catalog
 from aurora_lab.course.progress import Progress, how_far, progress_card
-from aurora_lab.region.home import Home
+from aurora_lab.emulator.controlplane.home import Home
 
 
 @pytest.fixture

@@ -15,12 +15,12 @@ from click.testing import CliRunner
 
 from aurora_lab.cli.main import main
 from aurora_lab.cli.region import aws as commands
-from aurora_lab.course.aws.cells import RealAws, in_place_of_aws
-from aurora_lab.course.aws.session import REGION, CredentialsError, RealAwsError, explained, real_session
-from aurora_lab.region.home import DUMMY_KEY, DUMMY_SECRET, RegionInfo
-from fake_account import refusal
-from lab_surroundings import LAB, REAL_KEY, lab_shell, plain_shell, write_profiles
-from no_way_out import no_way_out
+from aurora_lab.course.real_aws.cells import RealAws, in_place_of_aws
+from aurora_lab.course.real_aws.session import REGION, CredentialsError, RealAwsError, explained, real_session
+from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET, RegionInfo
+from support.fake_account import refusal
+from support.lab_surroundings import LAB, REAL_KEY, lab_shell, plain_shell, write_profiles
+from support.no_way_out import no_way_out
 
 AWS = "amazonaws.com"
 

@@ -13,20 +13,28 @@ import pytest
 from botocore.stub import Stubber
 from IPython.core.interactiveshell import InteractiveShell
 
-from aurora_lab.course.aws.cells import RealAws, RealAwsCells
-from aurora_lab.course.aws.plan import AURORA, MAGIC, RDS, RDS_STORAGE, lesson_plan, magic_line, read_plan
-from aurora_lab.course.aws.session import CredentialsError, RealAwsError
-from aurora_lab.course.aws.things import person
 from aurora_lab.course.cards import Mood
 from aurora_lab.course.checker import Checker
 from aurora_lab.course.facts import facts
 from aurora_lab.course.lab import Lab
 from aurora_lab.course.places import find_places
+from aurora_lab.course.real_aws.cells import RealAws, RealAwsCells
+from aurora_lab.course.real_aws.plan import (
+    AURORA,
+    MAGIC,
+    RDS,
+    RDS_STORAGE,
+    lesson_plan,
+    magic_line,
+    read_plan,
+)
+from aurora_lab.course.real_aws.session import CredentialsError, RealAwsError
+from aurora_lab.course.real_aws.things import person
 from aurora_lab.course.source import REAL_AWS, Cell
-from aurora_lab.region.home import Home
-from fake_account import ADA
-from lab_surroundings import lab_shell
-from lesson_sources import source_of, with_real_aws
+from aurora_lab.emulator.controlplane.home import Home
+from support.fake_account import ADA
+from support.lab_surroundings import lab_shell
+from support.lesson_sources import source_of, with_real_aws
 
 pytestmark = pytest.mark.usefixtures("sealed")
 

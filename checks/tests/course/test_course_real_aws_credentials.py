@@ -15,12 +15,12 @@ import boto3
 import pytest
 from botocore.awsrequest import AWSPreparedRequest, AWSResponse
 
-from aurora_lab.course.aws.session import REGION, CredentialsError, profile_of, real_session
-from aurora_lab.region.home import Home, RegionInfo
-from aurora_lab.region.outside.environment import enter
-from aurora_lab.region.outside.launchers import lab_folders
-from aurora_lab.runtime.environment import Audience
-from lab_surroundings import plain_shell
+from aurora_lab.course.real_aws.session import REGION, CredentialsError, profile_of, real_session
+from aurora_lab.emulator.client.environment import enter
+from aurora_lab.emulator.client.launchers import lab_folders
+from aurora_lab.emulator.controlplane.home import Home, RegionInfo
+from aurora_lab.emulator.runtime.environment import Audience
+from support.lab_surroundings import plain_shell
 
 pytestmark = pytest.mark.usefixtures("sealed")
 

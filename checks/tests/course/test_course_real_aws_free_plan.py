@@ -10,13 +10,13 @@ from click.testing import CliRunner, Result
 
 from aurora_lab.cli.main import main
 from aurora_lab.cli.region import aws as commands
-from aurora_lab.course.aws.cells import RealAws, RealAwsCells
-from aurora_lab.course.aws.plan import lesson_plan, magic_line, read_plan
-from aurora_lab.course.aws.session import RealAwsError
 from aurora_lab.course.places import find_places
+from aurora_lab.course.real_aws.cells import RealAws, RealAwsCells
+from aurora_lab.course.real_aws.plan import lesson_plan, magic_line, read_plan
+from aurora_lab.course.real_aws.session import RealAwsError
 from aurora_lab.course.source import REAL_AWS
-from fake_account import ADA, BOB, FakeAccount, refusal
-from lesson_sources import source_of, with_real_aws
+from support.fake_account import ADA, BOB, FakeAccount, refusal
+from support.lesson_sources import source_of, with_real_aws
 
 pytestmark = pytest.mark.usefixtures("sealed")
 

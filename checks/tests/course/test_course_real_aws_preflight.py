@@ -19,15 +19,15 @@ from click.testing import CliRunner, Result
 
 from aurora_lab.cli.main import main
 from aurora_lab.cli.region import aws as commands
-from aurora_lab.course.aws import ledger
-from aurora_lab.course.aws.cells import RealAws, RealAwsCells
-from aurora_lab.course.aws.permissions import BY_LESSON, required
-from aurora_lab.course.aws.plan import CLUSTER
-from aurora_lab.course.aws.session import RealAwsError, real_session
+from aurora_lab.course.real_aws import ledger
+from aurora_lab.course.real_aws.cells import RealAws, RealAwsCells
+from aurora_lab.course.real_aws.permissions import BY_LESSON, required
+from aurora_lab.course.real_aws.plan import CLUSTER
+from aurora_lab.course.real_aws.session import RealAwsError, real_session
 from aurora_lab.course.source import REAL_AWS
-from fake_account import ACCOUNT, ADA, AWAY, BOB, HOME, VPC, FakeAccount, refusal
-from lab_surroundings import plain_shell
-from lesson_sources import source_of, with_real_aws
+from support.fake_account import ACCOUNT, ADA, AWAY, BOB, HOME, VPC, FakeAccount, refusal
+from support.lab_surroundings import plain_shell
+from support.lesson_sources import source_of, with_real_aws
 
 pytestmark = pytest.mark.usefixtures("sealed")
 

@@ -14,18 +14,18 @@ import boto3
 import pytest
 from click.testing import CliRunner
 
-import further
 from aurora_lab.cli.main import main
-from aurora_lab.course.aws.cells import RealAws, RealAwsCells, in_place_of_aws
-from aurora_lab.course.aws.plan import Plan, lesson_plan, magic_line, read_plan
-from aurora_lab.course.aws.session import RealAwsError
 from aurora_lab.course.places import find_places
+from aurora_lab.course.real_aws.cells import RealAws, RealAwsCells, in_place_of_aws
+from aurora_lab.course.real_aws.plan import Plan, lesson_plan, magic_line, read_plan
+from aurora_lab.course.real_aws.session import RealAwsError
 from aurora_lab.course.source import REAL_AWS
-from aurora_lab.region.home import DUMMY_KEY, DUMMY_SECRET
-from lesson_sources import source_of, with_real_aws
-from local_region import LocalRegion, eventually, local_region, unique
+from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET
+from support import further
+from support.lesson_sources import source_of, with_real_aws
+from support.local_region import LocalRegion, eventually, local_region, unique
 
-pytestmark = [further.slow("aurora_lab/course/aws/"), pytest.mark.usefixtures("sealed")]
+pytestmark = [further.slow("aurora_lab/course/real_aws/"), pytest.mark.usefixtures("sealed")]
 
 PLACES = find_places()
 LESSONS = with_real_aws()
@@ -242,7 +242,7 @@ def answers_of_dns(region: LocalRegion) -> Callable[[str], str]:
     return look
 
 
-@pytest.mark.ci("cells for real AWS", unless=("aurora_lab/course/aws/", "solutions/"))
+@pytest.mark.ci("cells for real AWS", unless=("aurora_lab/course/real_aws/", "solutions/"))
 @pytest.mark.parametrize("lesson", LESSONS)
 def test_the_cells_of_a_lesson_make_what_they_say_tag_it_and_remove_it(
     lesson: str, aws: RealAws, region: LocalRegion, said: list[str], monkeypatch: pytest.MonkeyPatch

@@ -10,8 +10,8 @@ import pytest
 from botocore.exceptions import EndpointConnectionError
 from botocore.stub import Stubber
 
-from aurora_lab.course.aws.account import tag_backups
-from aurora_lab.course.aws.plan import (
+from aurora_lab.course.real_aws.account import tag_backups
+from aurora_lab.course.real_aws.plan import (
     BACKUP,
     CLUSTER,
     CLUSTER_BACKUP,
@@ -22,10 +22,10 @@ from aurora_lab.course.aws.plan import (
     Kind,
     read_plan,
 )
-from aurora_lab.course.aws.session import CredentialsError, RealAwsError
-from aurora_lab.course.aws.things import LONGEST, NOT_IN_TAGS, person
-from aurora_lab.runtime import patience
-from fake_account import ACCOUNT, ADA, AWAY, BOB, HOME, OFF, FakeAccount, refusal, tags
+from aurora_lab.course.real_aws.session import CredentialsError, RealAwsError
+from aurora_lab.course.real_aws.things import LONGEST, NOT_IN_TAGS, person
+from aurora_lab.emulator.runtime import patience
+from support.fake_account import ACCOUNT, ADA, AWAY, BOB, HOME, OFF, FakeAccount, refusal, tags
 
 pytestmark = pytest.mark.usefixtures("sealed")
 

@@ -11,7 +11,7 @@ import numpy as np
 import pytest
 
 from aurora_lab.course.progress import LessonRecord, NotPlainError, plain
-from aurora_lab.region.home import Home
+from aurora_lab.emulator.controlplane.home import Home
 
 
 @pytest.fixture

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.grading.borrowed import borrow
-from aurora_lab.course.grading.restore import Block, CodeCell, changed_cells, restore
+from aurora_lab.course.answers import Block, CodeCell, changed_cells, restore
 from aurora_lab.course.places import find_places
+from aurora_lab.grader.borrowed import borrow
 
 
 def cell(role: str, exercise: str, source: str, name: str = "") -> Any:

@@ -14,8 +14,8 @@ from IPython.core.inputtransformer2 import TransformerManager
 from aurora_lab.course import resume
 from aurora_lab.course.places import CourseError, find_places
 from aurora_lab.course.progress import LessonRecord
-from aurora_lab.region.home import Home
-from aurora_lab.region.outside.client import RegionError
+from aurora_lab.emulator.client.client import RegionError
+from aurora_lab.emulator.controlplane.home import Home
 
 TRANSFORM = TransformerManager().transform_cell
 CLUSTER = {"Endpoint": "writer.example", "ReaderEndpoint": "reader.example", "DBClusterArn": "arn"}
@@ -38,7 +38,7 @@ def shell(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Any:
 
     monkeypatch.setattr("boto3.client", lambda *_, **__: Looking())
     # Some cells ask the lab, which would start the region of whoever runs the tests.
-    monkeypatch.setattr("aurora_lab.region.outside.client.start", start)
+    monkeypatch.setattr("aurora_lab.emulator.client.client.start", start)
     monkeypatch.setattr("os.environ", {"AURORA_LAB_HOME": str(tmp_path)})
     # Lesson 08 has a function of its own in its place, and would leave it to all tests that follow.
     monkeypatch.setattr("socket.gethostbyname", socket.gethostbyname)

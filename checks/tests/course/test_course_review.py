@@ -18,11 +18,11 @@ from aurora_lab.cli.learning.workspace import Workspace, find_lesson
 from aurora_lab.course import notebooks, review
 from aurora_lab.course.cards import Card
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.night.record import Night, Outcome, keep
 from aurora_lab.course.places import HOME_PAGE, find_places, read_catalog
 from aurora_lab.course.progress import Progress
 from aurora_lab.course.review import AT_ONCE, Question, Reviews, ask, ask_here, invitation, question
-from aurora_lab.region.home import Home
+from aurora_lab.course.shift.record import Night, Outcome, keep
+from aurora_lab.emulator.controlplane.home import Home
 
 PLACES = find_places()
 LESSONS = read_catalog(PLACES.lessons)

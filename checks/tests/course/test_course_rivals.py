@@ -11,10 +11,10 @@ from typing import Any
 import psycopg
 import pytest
 
+from aurora_lab.course.scenarios.lesson_11 import NoEndError, Rehearsal, Sale
 from aurora_lab.course.source import solution
-from aurora_lab.course.stages.lesson_11 import NoEndError, Rehearsal, Sale
-from lesson_sources import source_of
-from local_region import LocalRegion, local_region
+from support.lesson_sources import source_of
+from support.local_region import LocalRegion, local_region
 
 ONLY_THE_COMMIT = """
 def sell(session, sale, customer):
@@ -84,7 +84,7 @@ def shop() -> Iterator[Shop]:
         yield Shop(region)
 
 
-@pytest.mark.ci("200 rivals", unless=("solutions/11", "aurora_lab/course/stages/lesson_11.py"))
+@pytest.mark.ci("200 rivals", unless=("solutions/11", "aurora_lab/course/scenarios/lesson_11.py"))
 def test_the_solution_sells_two_hundred_times(shop: Shop) -> None:
     wrong = {}
     with shop.rehearsal(solution(source_of("11"), "11.3")) as rehearsal:

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from aurora_lab.course.plaintext import INTERRUPT_SECONDS, Runner
-from own_clock import Clock
+from support.own_clock import Clock
 
 
 class DeafKernel:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import sys
 
-from running import ran
+from support.running import ran
 
 CELL = """
 from botocore.exceptions import ClientError, ParamValidationError

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from aurora_lab.course.authoring.stored_map import WIDGET_VIEW, before_save
+from aurora_lab.course.views.stored_map import WIDGET_VIEW, before_save
 
 
 def notebook(**data: Any) -> dict[str, Any]:

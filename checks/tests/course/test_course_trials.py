@@ -17,17 +17,17 @@ from typing import Any
 import psycopg
 import pytest
 
-import further
 from aurora_lab.course.lab import Lab
+from aurora_lab.course.scenarios import trials
+from aurora_lab.course.scenarios.all import ExperimentCluster
+from aurora_lab.course.scenarios.own_drill import LearnersCluster, send_through
+from aurora_lab.course.scenarios.replays import replay
 from aurora_lab.course.source import solution
-from aurora_lab.course.stages import trials
-from aurora_lab.course.stages.all import ExperimentCluster
-from aurora_lab.course.stages.own_drill import LearnersCluster, send_through
-from aurora_lab.course.stages.replays import replay
-from aurora_lab.programs.cluster import Login
-from aurora_lab.programs.cut_relay import UNSENT, UNTOLD
-from lesson_sources import source_of
-from local_region import MASTER, PASSWORD, LocalRegion, local_region
+from aurora_lab.testing.cluster import Login
+from aurora_lab.testing.cut_relay import UNSENT, UNTOLD
+from support import further
+from support.lesson_sources import source_of
+from support.local_region import MASTER, PASSWORD, LocalRegion, local_region
 
 LEDGER = "select count(*) from ledger where customer = 'trial ' || %s"
 REPORTS = "select count(*) from report where number = -%s"
@@ -38,11 +38,11 @@ SUMMARIES = {1: "an answer got lost", 2: "a connection broke"}
 ONCE = f'sent("{KEYED}", key, customer, cents)'
 
 in_full = pytest.mark.ci(
-    "200 broken connections", unless=("solutions/08", "solutions/13", "aurora_lab/programs/cut_relay.py")
+    "200 broken connections", unless=("solutions/08", "solutions/13", "aurora_lab/testing/cut_relay.py")
 )
 # The lesson's own `sent` drops a connection that broke, and leaves the rest to Python.
 pytestmark = [
-    further.slow("aurora_lab/course/stages/trials.py", "aurora_lab/programs/cut_relay.py"),
+    further.slow("aurora_lab/course/scenarios/trials.py", "aurora_lab/testing/cut_relay.py"),
     pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning"),
 ]
 

@@ -9,7 +9,7 @@ import pytest
 
 from aurora_lab.course import waiting
 from aurora_lab.course.waiting import StillWaitingError, insist, left_after, signs_of, wait_while
-from own_clock import Clock
+from support.own_clock import Clock
 
 
 @pytest.fixture

@@ -9,7 +9,7 @@ from playwright.sync_api import Locator, expect
 
 from aurora_lab.course.places import find_places
 from aurora_lab.course.source import LEARNERS, only_solution, read_source
-from browser_session import browser_page, chromium, opened_lab, run, says
+from support.browser_session import browser_page, chromium, opened_lab, run, says
 
 pytestmark = [pytest.mark.ci("lessons in a browser"), pytest.mark.browser, pytest.mark.timeout(600)]
 

@@ -16,10 +16,10 @@ from aurora_lab.course.places import find_places
 from aurora_lab.course.plaintext import replace_answer
 from aurora_lab.course.progress import Progress
 from aurora_lab.course.source import solution
-from aurora_lab.region.home import Home
-from aurora_lab.region.outside import client
-from lesson_sources import source_of
-from local_region import short_folder
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.home import Home
+from support.lesson_sources import source_of
+from support.local_region import short_folder
 
 SECONDS = 90
 PLACES = find_places()

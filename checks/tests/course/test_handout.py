@@ -8,12 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.course.authoring.handout import hand_out
+from aurora_lab.cli.authoring.handout import hand_out
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import VARIABLE, CourseError, Places, find_places
 from aurora_lab.course.source import solution
-from lesson_sources import source_of
-from running import ran
+from support.lesson_sources import source_of
+from support.running import ran
 
 PLACES = find_places()
 

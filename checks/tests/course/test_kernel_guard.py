@@ -15,9 +15,9 @@ from IPython.core.events import EventManager, available_events
 
 from aurora_lab.course import kernel_guard, notebooks, surroundings
 from aurora_lab.course.places import find_places
-from aurora_lab.region.home import DUMMY_KEY, Home
-from aurora_lab.region.outside.client import RegionError
-from aurora_lab.runtime.environment import using
+from aurora_lab.emulator.client.client import RegionError
+from aurora_lab.emulator.controlplane.home import DUMMY_KEY, Home
+from aurora_lab.emulator.runtime.environment import using
 
 LESSON = find_places().lesson("00")
 USERS = {

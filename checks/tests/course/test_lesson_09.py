@@ -11,7 +11,7 @@ from aurora_lab.course.checker import Verdict, judge
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.models.plan import read_plan
-from lesson_sources import source_of
+from support.lesson_sources import source_of
 
 LESSON = load_lesson(find_places().check_file("09"))
 PARCELS = {

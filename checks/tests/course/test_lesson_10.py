@@ -11,7 +11,7 @@ import pytest
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.region_view import RegionGoneError
-from aurora_lab.course.stages.lesson_10 import COLUMNS, NotNowError, lines, offices
+from aurora_lab.course.scenarios.lesson_10 import COLUMNS, NotNowError, lines, offices
 
 LESSON = load_lesson(find_places().check_file("10"))
 NOON = datetime(2026, 7, 4, 12, tzinfo=UTC)

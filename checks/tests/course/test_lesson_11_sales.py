@@ -13,7 +13,7 @@ import pytest
 
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
-from aurora_lab.course.stages.lesson_11 import Rehearsal
+from aurora_lab.course.scenarios.lesson_11 import Rehearsal
 
 LESSON = load_lesson(find_places().check_file("11"))
 RUSH = LESSON["11.3"]

@@ -10,11 +10,11 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from aurora_lab.course.authoring.build import build_solution
+from aurora_lab.cli.authoring.build import build_solution
 from aurora_lab.course.checker import judge
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
-from lesson_sources import source_of
+from support.lesson_sources import source_of
 
 LESSON = load_lesson(find_places().check_file("13"))
 

@@ -13,7 +13,7 @@ import pytest
 from aurora_lab.course.checker import Verdict, judge
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
-from aurora_lab.runtime import patience
+from aurora_lab.emulator.runtime import patience
 
 LESSON = load_lesson(find_places().check_file("16"))
 SIZE = "db.t4g.medium"

@@ -14,11 +14,11 @@ import psycopg
 import pytest
 from psycopg.rows import dict_row
 
-import further
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.lab import Lab
 from aurora_lab.course.places import find_places
-from local_region import LocalRegion, eventually, local_region
+from support import further
+from support.local_region import LocalRegion, eventually, local_region
 
 LESSON = load_lesson(find_places().check_file("17"))
 SORTED = LESSON["17.1"]

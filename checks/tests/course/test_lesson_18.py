@@ -10,22 +10,22 @@ import nbformat
 import pytest
 from IPython.core.inputtransformer2 import TransformerManager
 
-import further
+from aurora_lab.cli.authoring.build import build_solution, execute, unsolved
 from aurora_lab.course import notebooks
 from aurora_lab.course.alone import alone
-from aurora_lab.course.authoring.build import build_solution, execute, unsolved
+from aurora_lab.course.answers import stored_output
 from aurora_lab.course.exercises import Mistake, load_lesson
-from aurora_lab.course.grading import guest
-from aurora_lab.course.grading.fresh_region import fresh_region
-from aurora_lab.course.grading.grade import Options
-from aurora_lab.course.grading.many import grade_class
-from aurora_lab.course.grading.restore import stored_output
 from aurora_lab.course.places import find_places
-from aurora_lab.course.stages.errands import NEEDED, NONE
-from aurora_lab.programs.by_address import by_address
-from aurora_lab.runtime.base import RuntimeUnavailableError
-from aurora_lab.runtime.mysql.binaries import VARIABLE
-from lesson_sources import skip_without_mysql, source_of
+from aurora_lab.course.scenarios.errands import NEEDED, NONE
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.mysql.binaries import VARIABLE
+from aurora_lab.grader import guest
+from aurora_lab.grader.fresh_region import fresh_region
+from aurora_lab.grader.grade import Options
+from aurora_lab.grader.many import grade_class
+from aurora_lab.testing.by_address import by_address
+from support import further
+from support.lesson_sources import skip_without_mysql, source_of
 
 PLACES = find_places()
 LESSON = load_lesson(PLACES.check_file("18"))
@@ -94,7 +94,7 @@ def printed(notebook: Any) -> str:
     return "\n".join(stored_output(cell) for cell in notebook.cells if cell.cell_type == "code")
 
 
-@pytest.mark.ci("lesson 18's experiments", unless=("solutions/18", "aurora_lab/course/stages/lesson_18"))
+@pytest.mark.ci("lesson 18's experiments", unless=("solutions/18", "aurora_lab/course/scenarios/lesson_18"))
 @pytest.mark.timeout(400)
 def test_the_lesson_shows_what_it_says() -> None:
     """With right answers that are not the solution's."""
@@ -139,7 +139,7 @@ def test_the_lesson_shows_what_it_says() -> None:
         assert re.search(shown, text), f"{shown}\n{text}"
 
 
-@further.slow("checks/lesson_18/", "aurora_lab/course/stages/")
+@further.slow("checks/lesson_18/", "aurora_lab/course/scenarios/")
 def test_without_mysql_the_first_cell_says_what_is_missing(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(VARIABLE, "/nowhere")
     notebook = build_solution(source_of("18"), LESSON)

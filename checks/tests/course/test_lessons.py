@@ -14,12 +14,12 @@ import psutil
 import pytest
 
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.grading.forked import Shared, sharing
-from aurora_lab.course.grading.grade import GradeError, Options, Result, grade
 from aurora_lab.course.places import find_places
-from changes import changed_lessons
-from lesson_sources import skip_without_mysql
-from local_region import eventually
+from aurora_lab.grader.forked import Shared, sharing
+from aurora_lab.grader.grade import GradeError, Options, Result, grade
+from support.changes import changed_lessons
+from support.lesson_sources import skip_without_mysql
+from support.local_region import eventually
 
 PLACES = find_places()
 LESSONS = {number: load_lesson(PLACES.check_file(number)) for number in PLACES.numbers()}

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-import further
-from running import ran
+from support import further
+from support.running import ran
 
 pytestmark = further.slow("aurora_lab/course/light_schema.py")
 

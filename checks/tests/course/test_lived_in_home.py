@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
+from aurora_lab.cli.authoring.build import unsolved
 from aurora_lab.course import notebooks
-from aurora_lab.course.authoring.build import unsolved
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
-from lesson_sources import skip_without_mysql
-from lived_in_home import LivedInHome, lived_in_home
+from support.lesson_sources import skip_without_mysql
+from support.lived_in_home import LivedInHome, lived_in_home
 
 PLACES = find_places()
 LESSONS = [

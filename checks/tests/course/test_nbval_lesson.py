@@ -10,15 +10,13 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.night.notebook import hand_in
 from aurora_lab.course.places import find_places
-from running import ran
+from aurora_lab.course.shift.notebook import hand_in
+from support.running import ran
 
 PLACES = find_places()
 SOLVED = PLACES.source("00").with_suffix(".ipynb")
-IN_EVERY_CI_RUN = pytest.mark.ci(
-    "lessons under nbval", every=1, unless="aurora_lab/course/grading/nbval_lesson.py"
-)
+IN_EVERY_CI_RUN = pytest.mark.ci("lessons under nbval", every=1, unless="aurora_lab/grader/nbval_lesson.py")
 
 
 def run_pytest(folder: Path, *arguments: str | Path) -> tuple[dict[str, str], str]:

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 import pytest
-from night_shop import open_shop
 
-import further
-from aurora_lab.course.night import duty
-from aurora_lab.course.night.duty import Duty, Planned
-from aurora_lab.course.night.incidents import KNOWN
-from aurora_lab.course.night.page import page
-from aurora_lab.course.night.record import last_night
-from aurora_lab.course.night.shop import CLUSTER, Shop
+from aurora_lab.course.shift import duty
+from aurora_lab.course.shift.duty import Duty, Planned
+from aurora_lab.course.shift.incidents import KNOWN
+from aurora_lab.course.shift.page import page
+from aurora_lab.course.shift.record import last_night
+from aurora_lab.course.shift.shop import CLUSTER, Shop
+from support import further
+from support.night_shop import open_shop
 
 
 @pytest.fixture

@@ -10,19 +10,19 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from night_shop import LATELY, open_shop
 
-import further
 from aurora_lab.cli.learning.shifting import Typed
-from aurora_lab.course.night import duty
-from aurora_lab.course.night.cures import exports
-from aurora_lab.course.night.duty import Duty, Planned
-from aurora_lab.course.night.incidents import KNOWN
-from aurora_lab.course.night.page import page
-from aurora_lab.course.night.record import Night, Outcome, last_night
-from aurora_lab.course.night.shop import CLUSTER, Shop, new_cluster
-from aurora_lab.region.outside.client import RegionError
-from local_region import eventually
+from aurora_lab.course.shift import duty
+from aurora_lab.course.shift.cures import exports
+from aurora_lab.course.shift.duty import Duty, Planned
+from aurora_lab.course.shift.incidents import KNOWN
+from aurora_lab.course.shift.page import page
+from aurora_lab.course.shift.record import Night, Outcome, last_night
+from aurora_lab.course.shift.shop import CLUSTER, Shop, new_cluster
+from aurora_lab.emulator.client.client import RegionError
+from support import further
+from support.local_region import eventually
+from support.night_shop import LATELY, open_shop
 
 SECONDS = 40.0
 END = "select pg_terminate_backend(pid) from pg_stat_activity where application_name = %s and "
@@ -107,7 +107,7 @@ def test_a_restart_and_a_locked_table_are_harm(shop: Shop) -> None:
     assert duty.since(before, shop, "till", shop.instances()) == []
 
 
-@further.slow("aurora_lab/course/night/")
+@further.slow("aurora_lab/course/shift/")
 def test_a_night_is_kept_beside_the_cluster(shop: Shop) -> None:
     said: list[str] = []
 

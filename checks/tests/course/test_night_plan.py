@@ -10,13 +10,13 @@ from unittest.mock import Mock
 
 import pytest
 
-from aurora_lab.course.night.duty import HARD, Duty, plan, plan_again
-from aurora_lab.course.night.incidents import CAUSES, INCIDENTS
-from aurora_lab.course.night.page import page
-from aurora_lab.course.night.record import Answer, Night, Outcome, heard, keep, lately
-from aurora_lab.course.night.shop import PROGRAMS
-from aurora_lab.course.night.staff import ReadsElsewhere
-from aurora_lab.region.home import Home
+from aurora_lab.course.shift.duty import HARD, Duty, plan, plan_again
+from aurora_lab.course.shift.incidents import CAUSES, INCIDENTS
+from aurora_lab.course.shift.page import page
+from aurora_lab.course.shift.record import Answer, Night, Outcome, heard, keep, lately
+from aurora_lab.course.shift.shop import PROGRAMS
+from aurora_lab.course.shift.staff import ReadsElsewhere
+from aurora_lab.emulator.controlplane.home import Home
 
 SEEDS = range(10)
 

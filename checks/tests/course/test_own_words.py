@@ -14,7 +14,6 @@ from aurora_lab.cli.main import main
 from aurora_lab.cli.teaching.building import handout_command
 from aurora_lab.course import notebooks
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.grading.grade import Options, grade_batch
 from aurora_lab.course.own_words import (
     TABLE,
     file_name,
@@ -26,6 +25,7 @@ from aurora_lab.course.own_words import (
     write_own,
 )
 from aurora_lab.course.places import Places, find_places
+from aurora_lab.grader.grade import Options, grade_batch
 
 PLACES = find_places()
 LESSONS = lessons_with(PLACES.checks)

@@ -14,14 +14,14 @@ from typing import Any
 
 import pytest
 
-import slips
 from aurora_lab.course.checker import CHECK_BROKE
 from aurora_lab.course.exercises import Mistake, load_lesson
-from aurora_lab.course.grading import grade as grading
 from aurora_lab.course.places import find_places
 from aurora_lab.course.region_view import RegionView
-from lesson_sources import skip_without_mysql
-from local_region import local_region
+from aurora_lab.grader import grade as grading
+from support import slips
+from support.lesson_sources import skip_without_mysql
+from support.local_region import local_region
 
 PLACES = find_places()
 LESSONS = {number: load_lesson(PLACES.check_file(number)) for number in PLACES.numbers()}
@@ -124,7 +124,7 @@ def slipped(tmp_path_factory: pytest.TempPathFactory) -> Tried:
         file = tmp_path_factory.mktemp("slips") / "verdicts"
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(grading, "PLUGINS", (*grading.PLUGINS, slips.__name__))
-            patch.setenv("PYTHONPATH", str(Path(slips.__file__).parent))
+            patch.setenv("PYTHONPATH", str(Path(slips.__file__).parents[1]))
             patch.setenv(slips.FILE, str(file))
             options = grading.Options(runtime="embedded", scale=50.0, cell_seconds=90.0)
             grading.grade(PLACES.source(number).with_suffix(".ipynb"), options)

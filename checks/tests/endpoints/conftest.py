@@ -7,10 +7,10 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from routed import DNS_ID, REGION, Routed, Servers, routed, servers
 
-from aurora_lab.endpoints.certificates import Authority
-from aurora_lab.runtime.base import Runtime
+from aurora_lab.emulator.endpoints.certificates import Authority
+from aurora_lab.emulator.runtime.base import Runtime
+from support.routed import DNS_ID, REGION, Routed, Servers, routed, servers
 
 
 @pytest.fixture(scope="session")

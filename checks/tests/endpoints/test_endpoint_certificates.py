@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 from cryptography import x509
 
-from aurora_lab.endpoints import signing
-from aurora_lab.endpoints.certificates import (
+from aurora_lab.emulator.endpoints import signing
+from aurora_lab.emulator.endpoints.certificates import (
     LOOPBACK,
     RENEW_BEFORE,
     SERVER_LIFE,

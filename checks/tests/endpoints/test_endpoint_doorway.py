@@ -13,16 +13,16 @@ from pathlib import Path
 from threading import Thread
 
 import pytest
-from hellos import CANCEL, SSL_REQUEST, STARTUP, damaged, in_records, openssl_hello, record
-from routed import EMPTY, ONE, Routed, free_port, routed
 
-from aurora_lab.endpoints.certificates import Authority
-from aurora_lab.endpoints.dns import Target
-from aurora_lab.endpoints.opening import SSL_REQUEST as TO_SERVER
-from aurora_lab.endpoints.router import OPENING_AT_ONCE, PortTakenError, Router
-from chance import seeded
-from running import ran
-from waiting import eventually
+from aurora_lab.emulator.endpoints.certificates import Authority
+from aurora_lab.emulator.endpoints.dns import Target
+from aurora_lab.emulator.endpoints.opening import SSL_REQUEST as TO_SERVER
+from aurora_lab.emulator.endpoints.router import OPENING_AT_ONCE, PortTakenError, Router
+from support.chance import seeded
+from support.hellos import CANCEL, SSL_REQUEST, STARTUP, damaged, in_records, openssl_hello, record
+from support.routed import EMPTY, ONE, Routed, free_port, routed
+from support.running import ran
+from support.waiting import eventually
 
 LIVE_OPENINGS = 500
 

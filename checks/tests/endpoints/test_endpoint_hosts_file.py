@@ -9,7 +9,16 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from aurora_lab.endpoints.hosts_file import BEGIN, END, MarkerError, lines, read, with_lines, without, write
+from aurora_lab.emulator.endpoints.hosts_file import (
+    BEGIN,
+    END,
+    MarkerError,
+    lines,
+    read,
+    with_lines,
+    without,
+    write,
+)
 
 OURS = lines({"b.example": "127.0.0.2", "a.example": "127.0.0.3"})
 others = st.text(alphabet="a1. #\t\r\x0b\x85\u2028\udc80\n").map(lambda text: text and f"{text}\n")

@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from aurora_lab.endpoints import names
-from aurora_lab.endpoints.names import EndpointKind, HostName
+from aurora_lab.emulator.endpoints import names
+from aurora_lab.emulator.endpoints.names import EndpointKind, HostName
 
 LABEL = ("c7tj4example", "us-west-2")
 LETTERS = ascii_letters + digits + "-"

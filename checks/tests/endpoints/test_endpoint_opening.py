@@ -5,24 +5,9 @@ from __future__ import annotations
 import random
 
 import pytest
-from hellos import (
-    CANCEL,
-    GSSENC_REQUEST,
-    HOST,
-    SSL_REQUEST,
-    STARTUP,
-    extension,
-    in_records,
-    made_hello,
-    openssl_hello,
-    packet,
-    pieces,
-    record,
-    server_name,
-)
 
-from aurora_lab.endpoints import opening as module
-from aurora_lab.endpoints.opening import (
+from aurora_lab.emulator.endpoints import opening as module
+from aurora_lab.emulator.endpoints.opening import (
     MAX_BYTES,
     MAX_HELLO,
     TRANSITIONS,
@@ -36,6 +21,21 @@ from aurora_lab.endpoints.opening import (
     State,
     TlsHello,
     Violation,
+)
+from support.hellos import (
+    CANCEL,
+    GSSENC_REQUEST,
+    HOST,
+    SSL_REQUEST,
+    STARTUP,
+    extension,
+    in_records,
+    made_hello,
+    openssl_hello,
+    packet,
+    pieces,
+    record,
+    server_name,
 )
 
 

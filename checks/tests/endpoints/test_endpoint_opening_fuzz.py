@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import pytest
-from hellos import SEEDS, SSL_REQUEST, damaged, in_records, record
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from aurora_lab.endpoints.opening import (
+from aurora_lab.emulator.endpoints.opening import (
     MAX_BYTES,
     Answer,
     CancelRequest,
@@ -18,7 +17,8 @@ from aurora_lab.endpoints.opening import (
     TlsHello,
     Violation,
 )
-from chance import seeded
+from support.chance import seeded
+from support.hellos import SEEDS, SSL_REQUEST, damaged, in_records, record
 
 OPENINGS = 100_000
 LAST = (TlsHello, PlainStartup, CancelRequest, Violation, Gone)

@@ -18,10 +18,10 @@ from pathlib import Path
 import psutil
 import pytest
 
-from aurora_lab.endpoints.pump import BUFFER, EpollPoller, PumpProcess, PumpThread, SelectorPoller
-from aurora_lab.endpoints.router import raise_file_limit
-from aurora_lab.runtime import relay
-from waiting import eventually
+from aurora_lab.emulator.endpoints.pump import BUFFER, EpollPoller, PumpProcess, PumpThread, SelectorPoller
+from aurora_lab.emulator.endpoints.router import raise_file_limit
+from aurora_lab.emulator.runtime import relay
+from support.waiting import eventually
 
 SMALL = 64 * 1024
 """Bytes that a socket of these tests keeps, so that it is soon full."""
@@ -347,7 +347,7 @@ def test_the_process_ends_with_whoever_started_it() -> None:
 def test_the_process_is_there_only_for_connections(
     process: PumpProcess, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("aurora_lab.endpoints.pump.IDLE_SECONDS", 0.01)
+    monkeypatch.setattr("aurora_lab.emulator.endpoints.pump.IDLE_SECONDS", 0.01)
     asked, ask = [], process._ask
     monkeypatch.setattr(process, "_ask", lambda question: asked.append(question) or ask(question))
     assert process.pid is None and process.open() == {}

@@ -9,7 +9,7 @@ from dataclasses import replace
 
 import pytest
 
-from aurora_lab.endpoints.dns import (
+from aurora_lab.emulator.endpoints.dns import (
     SUGGESTIONS,
     NoTargetError,
     Record,

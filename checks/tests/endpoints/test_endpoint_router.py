@@ -15,7 +15,12 @@ from pathlib import Path
 import psycopg
 import pytest
 from psycopg import pq
-from routed import (
+
+from aurora_lab.emulator.endpoints import addresses
+from aurora_lab.emulator.endpoints.addresses import listen as listen_anywhere
+from aurora_lab.emulator.endpoints.certificates import Authority
+from aurora_lab.emulator.endpoints.dns import Target
+from support.routed import (
     CUSTOM,
     EMPTY,
     ONE,
@@ -30,13 +35,8 @@ from routed import (
     free_port,
     routed,
 )
-
-from aurora_lab.endpoints import addresses
-from aurora_lab.endpoints.addresses import listen as listen_anywhere
-from aurora_lab.endpoints.certificates import Authority
-from aurora_lab.endpoints.dns import Target
-from running import ran
-from waiting import eventually
+from support.running import ran
+from support.waiting import eventually
 
 OTHER_REGION = "shop.cluster-c7tj4example.eu-north-1.rds.amazonaws.com"
 CLIENTS = {"one with the servers": None, "Debian's": Path("/usr/lib/postgresql/15/bin/psql")}

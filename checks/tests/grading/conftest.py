@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from aurora_lab.course.grading.forked import Shared, sharing
+from aurora_lab.grader.forked import Shared, sharing
 
 
 @pytest.fixture(scope="session")

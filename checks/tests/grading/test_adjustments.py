@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.course.submissions.counting import read_adjustments
-from aurora_lab.course.submissions.people import Learners, Roster
-from graded_class import GradedClass
+from aurora_lab.grader.submissions.counting import read_adjustments
+from aurora_lab.grader.submissions.people import Learners, Roster
+from support.graded_class import GradedClass
 
 HEADER = "learner,exercise,points,reason\n"
 ROSTER = "Name,ID,Email\nAnn Smith,4711,ann@x.org\nBo Lee,4712,bo@x.org\nCy Fox,4713,cy@x.org\n"

@@ -14,13 +14,13 @@ from uuid import UUID
 import pytest
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.grading.report import Submission
-from aurora_lab.course.grading.restore import restore
+from aurora_lab.course.answers import restore
 from aurora_lab.course.places import find_places
 from aurora_lab.course.source import only_solution
-from aurora_lab.course.submissions import alike as module
-from aurora_lab.course.submissions.alike import alike
-from graded_class import GradedClass, results
+from aurora_lab.grader.report import Submission
+from aurora_lab.grader.submissions import alike as module
+from aurora_lab.grader.submissions.alike import alike
+from support.graded_class import GradedClass, results
 
 PLACES = find_places()
 WORDS = ["".join(letters) for letters in product(ascii_lowercase, repeat=3)]

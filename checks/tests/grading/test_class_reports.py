@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.course.grading.lessons import name_mismatch
-from aurora_lab.course.submissions.kept import Grades
-from graded_class import GradedClass
+from aurora_lab.grader.lessons import name_mismatch
+from aurora_lab.grader.submissions.kept import Grades
+from support.graded_class import GradedClass
 
 
 @pytest.fixture

@@ -11,14 +11,14 @@ from typing import Any
 
 import pytest
 
-import further
 from aurora_lab.course import notebooks
+from aurora_lab.course.answers import text
 from aurora_lab.course.exercises import Copied, Mistake
-from aurora_lab.course.grading.copied import CopiedValues
-from aurora_lab.course.grading.grade import Options
-from aurora_lab.course.grading.many import grade_class
-from aurora_lab.course.grading.restore import text
 from aurora_lab.course.places import find_places
+from aurora_lab.grader.copied import CopiedValues
+from aurora_lab.grader.grade import Options
+from aurora_lab.grader.many import grade_class
+from support import further
 
 PLACES = find_places()
 SESSIONS = """pid   program    state                blocked_by  query
@@ -174,7 +174,7 @@ def by_time(seconds: int) -> Callable[[str], str]:
     return answer
 
 
-LONG = pytest.mark.ci("copied pids and times", unless="aurora_lab/course/grading/")
+LONG = pytest.mark.ci("copied pids and times", unless="aurora_lab/grader/")
 
 
 @pytest.mark.parametrize(
@@ -189,7 +189,7 @@ LONG = pytest.mark.ci("copied pids and times", unless="aurora_lab/course/grading
     ],
 )
 @pytest.mark.timeout(600)
-@further.slow("aurora_lab/course/grading/copied.py")
+@further.slow("aurora_lab/grader/copied.py")
 def test_what_is_right_at_home_is_right_when_graded(
     exercise: str, answer: Callable[[str], str], mistake: str, tmp_path: Path
 ) -> None:

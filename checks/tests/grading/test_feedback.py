@@ -12,12 +12,12 @@ import pytest
 from click.testing import CliRunner
 
 from aurora_lab.cli.main import main
-from aurora_lab.course.grading.report import Submission
-from aurora_lab.course.submissions.counting import BEST, counted
-from aurora_lab.course.submissions.people import Learners, Roster, RosterError
-from aurora_lab.course.submissions.results import write_pages
-from aurora_lab.course.submissions.uploads import places_on_platform, zip_for_platform
-from graded_class import GradedClass, results
+from aurora_lab.grader.report import Submission
+from aurora_lab.grader.submissions.counting import BEST, counted
+from aurora_lab.grader.submissions.people import Learners, Roster, RosterError
+from aurora_lab.grader.submissions.results import write_pages
+from aurora_lab.grader.submissions.uploads import places_on_platform, zip_for_platform
+from support.graded_class import GradedClass, results
 
 HOSTILE = '</pre></details><script>alert(1)</script><img src=x onerror=alert(1)> `code` $x$ & "quotes"'
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from graded_class import GradedClass
+from support.graded_class import GradedClass
 
 TITLE = "Start here"
 CANVAS = f"""\

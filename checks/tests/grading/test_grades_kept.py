@@ -12,13 +12,13 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.course.grading.report import Submission
 from aurora_lab.course.places import VARIABLE, find_places
-from aurora_lab.course.submissions import kept
-from aurora_lab.course.submissions.counting import counted, exercises_of
-from aurora_lab.course.submissions.kept import Grades
-from aurora_lab.course.submissions.people import Learners
-from graded_class import GradedClass, results
+from aurora_lab.grader.report import Submission
+from aurora_lab.grader.submissions import kept
+from aurora_lab.grader.submissions.counting import counted, exercises_of
+from aurora_lab.grader.submissions.kept import Grades
+from aurora_lab.grader.submissions.people import Learners
+from support.graded_class import GradedClass, results
 
 ROSTER = "Name\nAnn Smith\nBo Lee\n"
 MOODLE = "Ann Smith_4711_assignsubmission_file"

@@ -14,11 +14,11 @@ from pathlib import Path
 import psutil
 import pytest
 
-from aurora_lab.course.grading.forked import Shared
-from aurora_lab.course.grading.grade import Batch, Options, Result, grade_batch
-from aurora_lab.course.grading.sandbox import SandboxError, choose
-from submissions import FILES, FRAMES, HONEST
-from tricks import BREAKAGES, PRETENCES, SPYING
+from aurora_lab.grader.forked import Shared
+from aurora_lab.grader.grade import Batch, Options, Result, grade_batch
+from aurora_lab.grader.sandbox import SandboxError, choose
+from support.submissions import FILES, FRAMES, HONEST
+from support.tricks import BREAKAGES, PRETENCES, SPYING
 
 OPTIONS = Options(lesson="05", runtime="embedded", scale=1000.0, cell_seconds=20.0, memory=1024, until="05.2")
 PROCESSES = 4

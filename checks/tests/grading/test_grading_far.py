@@ -14,7 +14,7 @@ from click.testing import CliRunner
 
 from aurora_lab.cli.main import main
 from aurora_lab.course.places import find_places
-from waiting import eventually
+from support.waiting import eventually
 
 pytestmark = [pytest.mark.ci("a class graded on several machines"), pytest.mark.timeout(400)]
 
@@ -63,8 +63,8 @@ def test_the_workers_grade_and_the_grades_are_here(tmp_path: Path, scheduler: st
 def test_a_scheduler_without_workers_is_not_waited_for_in_silence(
     tmp_path: Path, scheduler: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("aurora_lab.course.grading.far.TOLD_SECONDS", 0.2)
-    monkeypatch.setattr("aurora_lab.course.grading.far.WORKERS_SECONDS", 0.6)
+    monkeypatch.setattr("aurora_lab.grader.far.TOLD_SECONDS", 0.2)
+    monkeypatch.setattr("aurora_lab.grader.far.WORKERS_SECONDS", 0.6)
     shutil.copy(find_places().lesson("00"), tmp_path)
     done = CliRunner().invoke(main, ["grade", str(tmp_path), "--on", scheduler])
     assert done.exit_code == 1
@@ -77,7 +77,7 @@ def test_a_scheduler_without_workers_is_not_waited_for_in_silence(
 
 
 def test_where_nobody_answers_one_sentence_says_so(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("aurora_lab.course.grading.far.CONNECT_SECONDS", 1)
+    monkeypatch.setattr("aurora_lab.grader.far.CONNECT_SECONDS", 1)
     shutil.copy(find_places().lesson("00"), tmp_path)
     done = CliRunner().invoke(main, ["grade", str(tmp_path), "--on", "tcp://127.0.0.1:9"])
     assert done.exit_code == 1

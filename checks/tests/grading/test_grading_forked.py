@@ -18,20 +18,20 @@ import psutil
 import pytest
 
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.grading import aws_server, forked, sandbox
-from aurora_lab.course.grading.confinement import visible_paths
-from aurora_lab.course.grading.forked import Shared, program, sharing
-from aurora_lab.course.grading.fresh_region import fresh_region
-from aurora_lab.course.grading.guest import Guest
-from aurora_lab.course.grading.kernel import GradingKernel
-from aurora_lab.course.grading.sandbox import Job, SandboxError, choose
 from aurora_lab.course.places import find_places
-from aurora_lab.region.outside import launchers
-from aurora_lab.runtime.processes import alive
-from local_region import eventually
-from running import ran
+from aurora_lab.emulator.client import launchers
+from aurora_lab.emulator.runtime.processes import alive
+from aurora_lab.grader import aws_server, forked, sandbox
+from aurora_lab.grader.confinement import visible_paths
+from aurora_lab.grader.forked import Shared, program, sharing
+from aurora_lab.grader.fresh_region import fresh_region
+from aurora_lab.grader.guest import Guest
+from aurora_lab.grader.kernel import GradingKernel
+from aurora_lab.grader.sandbox import Job, SandboxError, choose
+from support.local_region import eventually
+from support.running import ran
 
-GRADING = pytest.mark.ci("long scenes", unless="aurora_lab/course/grading/")
+GRADING = pytest.mark.ci("long scenes", unless="aurora_lab/grader/")
 REAL = Path(sysconfig.get_path("scripts")) / "aws"
 
 pytestmark = [
@@ -285,8 +285,8 @@ def test_regions_share_one_template_and_its_maker_leaves_nothing() -> None:
 def test_a_region_ends_with_a_grader_that_is_killed() -> None:
     program = """
         import signal
-        from aurora_lab.course.grading.forked import sharing
-        from aurora_lab.course.grading.fresh_region import fresh_region
+        from aurora_lab.grader.forked import sharing
+        from aurora_lab.grader.fresh_region import fresh_region
         with sharing("embedded") as shared, fresh_region(1000.0, "embedded", shared) as region:
             print(region.info.pid, shared.templates, region.home.folder, flush=True)
             signal.pause()
@@ -314,7 +314,7 @@ def test_what_is_held_in_memory_is_limited_and_nobody_elses(tmp_path: Path) -> N
     program = """
         import os, sys
         from pathlib import Path
-        from aurora_lab.course.grading.forkserver import hold_in_memory
+        from aurora_lab.grader.forkserver import hold_in_memory
         folder = Path(sys.argv[1])
         hold_in_memory(folder, 1 << 20)
         if not os.path.ismount(folder):

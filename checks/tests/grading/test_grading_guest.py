@@ -6,14 +6,14 @@ from contextlib import closing
 
 import pytest
 
-from another_user import skip_unless_let_in
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.grading.confinement import spare_user
-from aurora_lab.course.grading.forked import Shared
-from aurora_lab.course.grading.fresh_region import GRADING_SCALE, fresh_region
-from aurora_lab.course.grading.guest import Guest
-from aurora_lab.course.grading.sandbox import KeptSandbox
 from aurora_lab.course.places import find_places
+from aurora_lab.grader.confinement import spare_user
+from aurora_lab.grader.forked import Shared
+from aurora_lab.grader.fresh_region import GRADING_SCALE, fresh_region
+from aurora_lab.grader.guest import Guest
+from aurora_lab.grader.sandbox import KeptSandbox
+from support.another_user import skip_unless_let_in
 
 ASK = "import boto3; assert boto3.client('rds').describe_db_clusters()['DBClusters'] == []"
 

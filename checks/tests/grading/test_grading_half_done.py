@@ -12,19 +12,19 @@ from typing import Any
 
 import pytest
 
-import further
 from aurora_lab.course import notebooks
+from aurora_lab.course.answers import handing_over, solved_blocks
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.grading.grade import Options
-from aurora_lab.course.grading.items import BY_CHECKPOINT
-from aurora_lab.course.grading.many import grade_class
-from aurora_lab.course.grading.restore import handing_over, solved_blocks
 from aurora_lab.course.places import VARIABLE, find_places
-from lesson_sources import skip_without_mysql
+from aurora_lab.grader.grade import Options
+from aurora_lab.grader.items import BY_CHECKPOINT
+from aurora_lab.grader.many import grade_class
+from support import further
+from support.lesson_sources import skip_without_mysql
 
 PLACES = find_places()
 
-pytestmark = further.slow("aurora_lab/course/grading/")
+pytestmark = further.slow("aurora_lab/grader/")
 
 
 def handed_in(

@@ -6,16 +6,16 @@ from pathlib import Path
 
 import pytest
 
-import further
 from aurora_lab.course import notebooks
-from aurora_lab.course.grading.grade import Options
-from aurora_lab.course.grading.many import grade_class
-from aurora_lab.course.grading.restore import lesson_of, night_of
-from aurora_lab.course.night.duty import plan
-from aurora_lab.course.night.incidents import CAUSES
-from aurora_lab.course.night.notebook import CALLS, hand_in, named
-from aurora_lab.course.night.record import NUMBER, Answer, Outcome
-from aurora_lab.course.night.shop import PROGRAMS
+from aurora_lab.course.answers import lesson_of, night_of
+from aurora_lab.course.shift.duty import plan
+from aurora_lab.course.shift.incidents import CAUSES
+from aurora_lab.course.shift.notebook import CALLS, hand_in, named
+from aurora_lab.course.shift.record import NUMBER, Answer, Outcome
+from aurora_lab.course.shift.shop import PROGRAMS
+from aurora_lab.grader.grade import Options
+from aurora_lab.grader.many import grade_class
+from support import further
 
 QUICK = {
     "old password": "sql(\"alter role {program} valid until 'infinity'\")",

@@ -5,10 +5,10 @@ from __future__ import annotations
 import psycopg
 import pytest
 
-from aurora_lab.course.grading.forked import sharing
-from aurora_lab.course.grading.fresh_region import GRADING_SCALE, fresh_region
-from aurora_lab.programs.cluster import create
-from aurora_lab.runtime import rdsutils
+from aurora_lab.emulator.runtime import rdsutils
+from aurora_lab.grader.forked import sharing
+from aurora_lab.grader.fresh_region import GRADING_SCALE, fresh_region
+from aurora_lab.testing.cluster import create
 
 
 def test_it_is_refused_in_a_sentence() -> None:

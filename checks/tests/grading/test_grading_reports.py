@@ -19,14 +19,14 @@ from click.testing import CliRunner
 
 from aurora_lab.cli.main import main
 from aurora_lab.course import notebooks
-from aurora_lab.course.grading import grade
-from aurora_lab.course.grading import grade as grade_module
-from aurora_lab.course.grading.grade import GradeError, Options, Result
-from aurora_lab.course.grading.many import at_a_time, grade_class
-from aurora_lab.course.grading.report import Submission, write_reports
 from aurora_lab.course.places import find_places
-from running import ran
-from waiting import eventually
+from aurora_lab.grader import grade
+from aurora_lab.grader import grade as grade_module
+from aurora_lab.grader.grade import GradeError, Options, Result
+from aurora_lab.grader.many import at_a_time, grade_class
+from aurora_lab.grader.report import Submission, write_reports
+from support.running import ran
+from support.waiting import eventually
 
 HOSTILE = "<img src=x> ![p](http://h/x) | \u202e `"
 
@@ -97,7 +97,7 @@ def test_a_notebook_whose_process_is_lost_does_not_take_the_others_with_it(
     paths = [tmp_path / f"05_{name}.ipynb" for name in "abc"]
     for path in paths:
         path.write_text("{")
-    monkeypatch.setattr("aurora_lab.course.grading.grade.LARGEST_BYTES", 1)
+    monkeypatch.setattr("aurora_lab.grader.grade.LARGEST_BYTES", 1)
     paths[1].unlink()
     told: list[str] = []
     found = grade_class(

@@ -17,12 +17,12 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.course.grading.forked import ALONE
-from aurora_lab.course.grading.guest import Bridge, read_claim
-from aurora_lab.course.grading.sandbox import Job, Limits, Sandbox, SandboxError, choose
 from aurora_lab.course.places import find_places
-from aurora_lab.endpoints.addresses import EVERYWHERE
-from local_region import eventually
+from aurora_lab.emulator.endpoints.addresses import EVERYWHERE
+from aurora_lab.grader.forked import ALONE
+from aurora_lab.grader.guest import Bridge, read_claim
+from aurora_lab.grader.sandbox import Job, Limits, Sandbox, SandboxError, choose
+from support.local_region import eventually
 
 pytestmark = pytest.mark.user
 

@@ -11,16 +11,16 @@ from typing import Any
 import pytest
 
 from aurora_lab.course.checker import TOO_SLOW
-from aurora_lab.course.grading import kernel as kernels
-from aurora_lab.course.grading import many as grading
-from aurora_lab.course.grading.forked import Shared
-from aurora_lab.course.grading.grade import Batch, GradedTooLongError, Options, Result
-from aurora_lab.course.grading.kernel import GradingKernel
-from aurora_lab.course.grading.many import MORE_TIME, RUN_AGAIN, grade_class
-from aurora_lab.course.grading.report import Submission, from_dict
-from aurora_lab.course.submissions.kept import Grades, digest_of
-from aurora_lab.runtime import patience
-from graded_class import results
+from aurora_lab.emulator.runtime import patience
+from aurora_lab.grader import kernel as kernels
+from aurora_lab.grader import many as grading
+from aurora_lab.grader.forked import Shared
+from aurora_lab.grader.grade import Batch, GradedTooLongError, Options, Result
+from aurora_lab.grader.kernel import GradingKernel
+from aurora_lab.grader.many import MORE_TIME, RUN_AGAIN, grade_class
+from aurora_lab.grader.report import Submission, from_dict
+from aurora_lab.grader.submissions.kept import Grades, digest_of
+from support.graded_class import results
 
 # A cell's own time.
 

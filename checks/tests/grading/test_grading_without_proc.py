@@ -10,8 +10,8 @@ import sys
 import psutil
 import pytest
 
-from aurora_lab.course.grading import confine
-from local_region import eventually
+from aurora_lab.grader import confine
+from support.local_region import eventually
 
 pytestmark = pytest.mark.skipif(not shutil.which("ps", path="/bin"), reason="there is no ps here")
 

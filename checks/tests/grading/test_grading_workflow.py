@@ -11,8 +11,8 @@ import pytest
 import yaml
 
 from aurora_lab.course.places import find_places
-from graded_class import GradedClass
-from running import ran
+from support.graded_class import GradedClass
+from support.running import ran
 
 JOB: dict[str, Any] = yaml.safe_load(
     (find_places().root / "docker" / "grading" / "grade.yml").read_text(encoding="utf-8")

@@ -13,18 +13,18 @@ from xml.etree import ElementTree
 import pytest
 from click.testing import CliRunner
 
-import further
 from aurora_lab.cli.main import main
 from aurora_lab.course import notebooks
 from aurora_lab.course.checker import CHECK_BROKE
-from aurora_lab.course.grading import many
-from aurora_lab.course.grading.grade import Batch, Options, Result
-from aurora_lab.course.grading.many import grade_class
-from aurora_lab.course.grading.report import Submission
 from aurora_lab.course.places import VARIABLE, Places, find_places
-from aurora_lab.course.submissions.kept import Grades, content_of, digest_of
-from graded_class import GradedClass, answered, results
-from running import ran
+from aurora_lab.grader import many
+from aurora_lab.grader.grade import Batch, Options, Result
+from aurora_lab.grader.many import grade_class
+from aurora_lab.grader.report import Submission
+from aurora_lab.grader.submissions.kept import Grades, content_of, digest_of
+from support import further
+from support.graded_class import GradedClass, answered, results
+from support.running import ran
 
 CRASH = "This check itself failed (KeyError: 'Status')."
 SOLVED = results("00", 6)

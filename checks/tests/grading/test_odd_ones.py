@@ -7,7 +7,7 @@ from zipfile import ZipFile
 
 import pytest
 
-from graded_class import GradedClass
+from support.graded_class import GradedClass
 
 NAMES = ("ann", "bo", "cy", "di")
 ROSTER = "Name,Email\n" + "".join(f"{name},{name}@example.org\n" for name in NAMES)

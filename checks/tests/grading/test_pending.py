@@ -8,18 +8,18 @@ from typing import Any
 
 import pytest
 
-import further
 from aurora_lab.course import notebooks
 from aurora_lab.course.checker import Verdict
 from aurora_lab.course.exercises import Exercise, Mistake, Passed, Pending
-from aurora_lab.course.grading import pending
-from aurora_lab.course.grading.grade import Options
-from aurora_lab.course.grading.many import grade_class
-from aurora_lab.course.grading.pending import GRACE_SECONDS, STALL_SECONDS, Waiter
 from aurora_lab.course.places import find_places
 from aurora_lab.course.source import only_solution
-from aurora_lab.runtime import patience
-from graded_class import answered
+from aurora_lab.emulator.runtime import patience
+from aurora_lab.grader import pending
+from aurora_lab.grader.grade import Options
+from aurora_lab.grader.many import grade_class
+from aurora_lab.grader.pending import GRACE_SECONDS, STALL_SECONDS, Waiter
+from support import further
+from support.graded_class import answered
 
 
 @dataclass
@@ -87,9 +87,7 @@ def test_stalled_operation_is_waited_for_once(monkeypatch: pytest.MonkeyPatch) -
     assert region.now == pytest.approx(STALL_SECONDS, abs=1)
 
 
-@pytest.mark.ci(
-    "lesson 05 without its extra and its last waiter", unless="aurora_lab/course/grading/pending.py"
-)
+@pytest.mark.ci("lesson 05 without its extra and its last waiter", unless="aurora_lab/grader/pending.py")
 @pytest.mark.timeout(900)
 def test_skipped_extra_is_not_blamed_and_a_deletion_is_waited_for(tmp_path: Path) -> None:
     cells = notebooks.read(find_places().source("05").with_suffix(".ipynb")).cells

@@ -10,10 +10,10 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.course.grading import many
-from aurora_lab.course.grading.grade import Batch, Options
 from aurora_lab.course.places import find_places
-from graded_class import GradedClass, results
+from aurora_lab.grader import many
+from aurora_lab.grader.grade import Batch, Options
+from support.graded_class import GradedClass, results
 
 CLASSROOM, GRADESCOPE = "classroom50", "gradescope"
 FILES = {CLASSROOM: "result.json", GRADESCOPE: "results.json"}

@@ -21,22 +21,22 @@ import pytest
 from click.testing import CliRunner
 from playwright.sync_api import expect
 
-import further
+from aurora_lab.cli.authoring.handout import hand_out
 from aurora_lab.cli.main import main
 from aurora_lab.course import notebooks
-from aurora_lab.course.authoring.handout import hand_out
 from aurora_lab.course.own_words import key_of, numbered, write_own
 from aurora_lab.course.places import VARIABLE, Places, find_places
 from aurora_lab.course.plaintext import to_text
 from aurora_lab.course.source import only_solution
-from aurora_lab.region.home import Home
-from aurora_lab.region.outside import client
-from aurora_lab.runtime.processes import alive
-from browser_session import browser_page, cell, run
-from jupyter_session import Lab, environment, opened
-from running import ran
-from server_place import server_place
-from waiting import eventually
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.emulator.runtime.processes import alive
+from support import further
+from support.browser_session import browser_page, cell, run
+from support.jupyter_session import Lab, environment, opened
+from support.running import ran
+from support.server_place import server_place
+from support.waiting import eventually
 
 pytestmark = pytest.mark.timeout(600)
 
@@ -114,7 +114,7 @@ def id_of(words: str) -> str:
 
 
 @pytest.mark.user
-@further.slow("aurora_lab/cli/learning/points", "aurora_lab/course/grading/")
+@further.slow("aurora_lab/cli/learning/points", "aurora_lab/grader/")
 def test_what_was_green_earns_its_point_wherever_it_stands(learner: Learner) -> None:
     """In a handout, which has no solutions."""
     hand_out(PLACES, learner.folder / "course")
@@ -222,7 +222,7 @@ def test_what_cannot_be_tried_is_one_sentence(
 
 @pytest.mark.user
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-@further.slow("aurora_lab/cli/learning/points", "aurora_lab/course/grading/")
+@further.slow("aurora_lab/cli/learning/points", "aurora_lab/grader/")
 def test_interrupted_it_leaves_nothing(learner: Learner, number: signal.Signals) -> None:
     begun = learner.folder / "begun"
     learner.saves({"answer-00-2": SOLVED["answer-00-2"], "answer-00-3": FOR_GOOD.format(str(begun))})
@@ -249,7 +249,7 @@ def jupyter(learner: Learner) -> Iterator[Lab]:
         yield lab
 
 
-@further.slow("aurora_lab/cli/learning/points", "aurora_lab/course/grading/")
+@further.slow("aurora_lab/cli/learning/points", "aurora_lab/grader/")
 def test_the_button_needs_jupyters_login_and_ends_with_it(learner: Learner, jupyter: Lab) -> None:
     def refusal(path: object, token: str | None = None) -> int:
         with pytest.raises(urllib.error.HTTPError) as caught:

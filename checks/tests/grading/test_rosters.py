@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.course.submissions.people import Person, Roster, RosterError, read_roster
+from aurora_lab.grader.submissions.people import Person, Roster, RosterError, read_roster
 
 ROWS = [["Student", "ID", "Email"], ["Smith, Ann", "0042", "ann@x.org"], ["Müller, Jörg", "4711", "jm@x.org"]]
 

@@ -14,19 +14,19 @@ from zipfile import ZipFile, ZipInfo
 import pytest
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.grading.grade import Result
-from aurora_lab.course.grading.report import Submission
-from aurora_lab.course.grading.restore import lesson_of, restore
+from aurora_lab.course.answers import lesson_of, restore
 from aurora_lab.course.places import find_places
 from aurora_lab.course.plaintext import to_notebook, to_text
-from aurora_lab.course.submissions.counting import BEST, LAST, counted
-from aurora_lab.course.submissions.files import File, collect, whose
-from aurora_lab.course.submissions.gradebook import write_gradebook, write_grades
-from aurora_lab.course.submissions.kept import Grades, GradesError, digest_of
-from aurora_lab.course.submissions.people import Learners, Person, RosterError, read_roster
-from aurora_lab.course.submissions.platforms import write_platforms_file
-from aurora_lab.course.submissions.results import write_pages
-from aurora_lab.course.submissions.run import _read
+from aurora_lab.grader.grade import Result
+from aurora_lab.grader.report import Submission
+from aurora_lab.grader.submissions.counting import BEST, LAST, counted
+from aurora_lab.grader.submissions.files import File, collect, whose
+from aurora_lab.grader.submissions.gradebook import write_gradebook, write_grades
+from aurora_lab.grader.submissions.kept import Grades, GradesError, digest_of
+from aurora_lab.grader.submissions.people import Learners, Person, RosterError, read_roster
+from aurora_lab.grader.submissions.platforms import write_platforms_file
+from aurora_lab.grader.submissions.results import write_pages
+from aurora_lab.grader.submissions.run import _read
 
 PLACES = find_places()
 NUMBERS = PLACES.numbers()

@@ -7,7 +7,7 @@ from zipfile import ZipFile
 
 import pytest
 
-from graded_class import GradedClass
+from support.graded_class import GradedClass
 
 ROSTER = "Name,ID\nAnn Smith,11\nBo Lee,12\nCy Young,13\nDi Wu,14\nEd Fox,15\n"
 TEAMS = "name,group_name\nAnn Smith,Red\nBo Lee,red\nCy Young,Blue Jays\nDi Wu,Blue Jays\nEd Fox,\n"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from aurora_lab.course.grading.restore import LONGEST_OUTPUT, Told
+from aurora_lab.course.answers import LONGEST_OUTPUT, Told
 
 
 def test_an_answer_and_its_output_are_plain_text() -> None:

@@ -10,8 +10,8 @@ from zipfile import ZipFile
 
 import pytest
 
-from aurora_lab.course.submissions.files import File, collect, is_late, whose
-from aurora_lab.course.submissions.people import Roster
+from aurora_lab.grader.submissions.files import File, collect, is_late, whose
+from aurora_lab.grader.submissions.people import Roster
 
 
 def files(folder: Path, names: Sequence[str], given: str = "*", at: str = ".") -> list[File]:

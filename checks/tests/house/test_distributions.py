@@ -52,6 +52,6 @@ def test_the_plugin_brings_nothing_but_pytest_and_is_loaded_once() -> None:
     assert (PLUGIN["version"], PLUGIN["license"]) == (LAB["version"], LAB["license"])
     assert [Requirement(line).name for line in PLUGIN["dependencies"]] == ["pytest"]
     assert plugins(PLUGIN).keys() == plugins(REGION).keys()
-    for file in (ROOT / "aurora_lab/programs/fixtures").glob("*.py"):
+    for file in (ROOT / "aurora_lab/testing/fixtures").glob("*.py"):
         imported = re.findall(r"^ *(?:from|import) (\w+)", file.read_text(encoding="utf-8"), re.MULTILINE)
         assert set(imported) <= {*sys.stdlib_module_names, "pytest"}, file.name

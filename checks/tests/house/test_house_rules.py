@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-import further
+from support import further
 
 ROOT = Path(__file__).resolve().parents[3]
 

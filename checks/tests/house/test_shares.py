@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from left_out import leave_out
-from shares import NoShareError, deal, parsed
+from support.left_out import leave_out
+from support.shares import NoShareError, deal, parsed
 
 
 def item(nodeid: str, fixture: str, scope: str = "session") -> Any:

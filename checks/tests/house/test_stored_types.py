@@ -8,15 +8,15 @@ import sys
 from pathlib import Path
 
 import pytest
-from stored_shapes import STUB, stub
 
-import further
+from support import further
+from support.stored_shapes import STUB, stub
 
 ROOT = Path(__file__).resolve().parents[3]
 SLIPS = """
-from aurora_lab.region.resources.documents import CLUSTER, Cluster
-from aurora_lab.region.resources.documents import INSTANCE
-from aurora_lab.region.store import Store
+from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, Cluster
+from aurora_lab.emulator.controlplane.resources.documents import INSTANCE
+from aurora_lab.emulator.controlplane.store import Store
 
 
 def right(store: Store, cluster: Cluster) -> None:
@@ -41,10 +41,10 @@ pytestmark = pytest.mark.house
 
 
 def test_the_shapes_are_those_of_the_api() -> None:
-    assert STUB.read_text(encoding="utf-8") == stub(), "run checks/tests/house/stored_shapes.py"
+    assert STUB.read_text(encoding="utf-8") == stub(), "run checks/tests/support/stored_shapes.py"
 
 
-@further.slow("aurora_lab/region/resources/")
+@further.slow("aurora_lab/emulator/controlplane/resources/")
 def test_planted_slips_are_found(tmp_path: Path) -> None:
     file = tmp_path / "slips.py"
     file.write_text(SLIPS, encoding="utf-8")

@@ -7,9 +7,9 @@ import re
 import pytest
 
 from aurora_lab.course.facts import facts
+from aurora_lab.emulator.controlplane.metadata.engines import instance_class
 from aurora_lab.models.billing import READ_DPU, WRITE_DPU
 from aurora_lab.models.price_book import PriceBookError, price_book, read_book, unit_of
-from aurora_lab.region.records.engines import instance_class
 
 ROW = '{ item = "io.standard", price = 0.20, unit = "million I/Os", date = "2026-07-28" }'
 

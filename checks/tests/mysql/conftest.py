@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from mysql_cluster import MySqlCluster, mysql_ground
-from small_cluster import Ground
+from support.mysql_cluster import MySqlCluster, mysql_ground
+from support.small_cluster import Ground
 
 
 @pytest.fixture(scope="session")

@@ -15,18 +15,18 @@ from typing import Any
 import pymysql
 import pytest
 
-import further
-from aurora_lab.cluster.mysql.template import MySqlTemplate
-from aurora_lab.programs.drill.evidence import WATCHER
-from aurora_lab.runtime.mysql.versions import DEFAULT, SERVERS, major
-from mysql_cluster import MASTER, MySqlCluster, mysql_ground
-from waiting import eventually
+from aurora_lab.emulator.dataplane.mysql.template import MySqlTemplate
+from aurora_lab.emulator.runtime.mysql.versions import DEFAULT, SERVERS, major
+from aurora_lab.testing.drill.evidence import WATCHER
+from support import further
+from support.mysql_cluster import MASTER, MySqlCluster, mysql_ground
+from support.waiting import eventually
 
 GUIDE = tomllib.loads(Path(__file__).with_name("aws_guide.toml").read_text(encoding="utf-8"))
 README = Path(__file__).resolve().parents[3] / "aurora_lab/README.md"
 VERSION_3 = next(iter(SERVERS))
 pytestmark = [
-    further.slow("aurora_lab/cluster/mysql/", "aurora_lab/runtime/mysql/"),
+    further.slow("aurora_lab/emulator/dataplane/mysql/", "aurora_lab/emulator/runtime/mysql/"),
     pytest.mark.parametrize(
         "new",
         [DEFAULT, pytest.param(VERSION_3, marks=pytest.mark.ci("Aurora MySQL version 3"))],

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.cluster.mysql.binlog import MAGIC, end_at, transactions
+from aurora_lab.emulator.dataplane.mysql.binlog import MAGIC, end_at, transactions
 
 TAGGED = """02 72 00 00 00 02 b5 02 f1 02 56 d8 f9 03 bd 02 22 c5 03 c5 02 c8 04 f1 03 00 00 00 02 04 04 06 08 73 68 6f
 70 08 08 0a 0c 0c 7f 8c b9 8f 5f 49 63 06 10 29 04 12 93 d0 09 c3 65 3d bf"""

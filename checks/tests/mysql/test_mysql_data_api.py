@@ -12,19 +12,19 @@ from typing import Any
 import pytest
 from botocore.exceptions import ClientError
 
-import further
-from aurora_lab.region.api.errors import AwsError
-from aurora_lab.region.data_api.mysql import MySqlSession, MySqlStatement
-from aurora_lab.region.data_api.session import Login
-from aurora_lab.region.outside.client import endpoint_doors
-from local_region import MASTER, LocalRegion, local_region, refused
-from small_cluster import Ground
-from waiting import eventually
+from aurora_lab.emulator.client.client import endpoint_doors
+from aurora_lab.emulator.controlplane.api.errors import AwsError
+from aurora_lab.emulator.controlplane.data_api.mysql import MySqlSession, MySqlStatement
+from aurora_lab.emulator.controlplane.data_api.session import Login
+from support import further
+from support.local_region import MASTER, LocalRegion, local_region, refused
+from support.small_cluster import Ground
+from support.waiting import eventually
 
 Ask = Callable[..., dict[str, Any]]
 ERROR = "DatabaseErrorException"
 
-pytestmark = further.slow("aurora_lab/region/data_api/")
+pytestmark = further.slow("aurora_lab/emulator/controlplane/data_api/")
 
 
 @pytest.fixture(scope="module")

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import threading
 
-import further
-from aurora_lab.region.engines.mysql import AuroraMySql
-from aurora_lab.region.insights import dimensions
-from mysql_cluster import MASTER, MySqlCluster
-from waiting import eventually
+from aurora_lab.emulator.controlplane.engines.mysql import AuroraMySql
+from aurora_lab.emulator.controlplane.insights import dimensions
+from support import further
+from support.mysql_cluster import MASTER, MySqlCluster
+from support.waiting import eventually
 
 
 @further.mysql

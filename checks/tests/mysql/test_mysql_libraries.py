@@ -5,9 +5,9 @@ from __future__ import annotations
 import pymysql
 import pytest
 
-from aurora_lab.runtime.mysql.build import TARGETS, digest
-from aurora_lab.runtime.mysql.libraries import COMPILED, NAMES
-from mysql_cluster import MySqlCluster
+from aurora_lab.emulator.runtime.mysql.build import TARGETS, digest
+from aurora_lab.emulator.runtime.mysql.libraries import COMPILED, NAMES
+from support.mysql_cluster import MySqlCluster
 
 WRITER = [("one",)]
 

@@ -14,17 +14,17 @@ from typing import NoReturn
 
 import pytest
 
-import further
-from aurora_lab.cluster.mysql import template
-from aurora_lab.runtime import building
-from aurora_lab.runtime.base import RuntimeUnavailableError
-from aurora_lab.runtime.compiler import fetch_zig
-from aurora_lab.runtime.errors import PermanentStartError
-from aurora_lab.runtime.mysql import binaries, local_build
-from aurora_lab.runtime.mysql.libraries import SOURCES
-from aurora_lab.runtime.mysql.server import MySqlRuntime
-from mysql_cluster import DATABASE, MASTER, MySqlCluster, mysql_ground
-from server_place import server_place
+from aurora_lab.emulator.dataplane.mysql import template
+from aurora_lab.emulator.runtime import building
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.compiler import fetch_zig
+from aurora_lab.emulator.runtime.errors import PermanentStartError
+from aurora_lab.emulator.runtime.mysql import binaries, local_build
+from aurora_lab.emulator.runtime.mysql.libraries import SOURCES
+from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime
+from support import further
+from support.mysql_cluster import DATABASE, MASTER, MySqlCluster, mysql_ground
+from support.server_place import server_place
 
 MACH_O = bytes.fromhex("cffaedfe")
 

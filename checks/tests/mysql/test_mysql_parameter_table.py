@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-import further
-from aurora_lab.region.parameters.mysql.effects import server_options
-from aurora_lab.region.parameters.mysql.table import table
-from aurora_lab.region.parameters.parameter import ANY_HOST, Parameter
-from mysql_cluster import MySqlCluster
+from aurora_lab.emulator.controlplane.parameters.mysql.effects import server_options
+from aurora_lab.emulator.controlplane.parameters.mysql.table import table
+from aurora_lab.emulator.controlplane.parameters.parameter import ANY_HOST, Parameter
+from support import further
+from support.mysql_cluster import MySqlCluster
 
 
 def outermost(parameter: Parameter) -> tuple[str, str]:

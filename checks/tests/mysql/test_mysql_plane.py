@@ -16,15 +16,15 @@ from typing import Any
 import pymysql
 import pytest
 
-import further
-from aurora_lab.cluster.archive import MOST_BASES, BackupError
-from aurora_lab.cluster.mysql import binlog, template
-from aurora_lab.cluster.mysql.plane import move_to_innodb, transactions
-from aurora_lab.cluster.types import InstanceSpec, NotReachableError, ParameterError, Source
-from aurora_lab.runtime.mysql.versions import LENIENT
-from mysql_cluster import DATABASE, MASTER, MySqlCluster
-from small_cluster import Ground
-from waiting import eventually
+from aurora_lab.emulator.dataplane.archive import MOST_BASES, BackupError
+from aurora_lab.emulator.dataplane.mysql import binlog, template
+from aurora_lab.emulator.dataplane.mysql.plane import move_to_innodb, transactions
+from aurora_lab.emulator.dataplane.types import InstanceSpec, NotReachableError, ParameterError, Source
+from aurora_lab.emulator.runtime.mysql.versions import LENIENT
+from support import further
+from support.mysql_cluster import DATABASE, MASTER, MySqlCluster
+from support.small_cluster import Ground
+from support.waiting import eventually
 
 COUNT = "SELECT COUNT(*) FROM acknowledged"
 INSERT = "INSERT INTO acknowledged VALUES (1)"
@@ -77,7 +77,7 @@ def test_no_acknowledged_commit_is_lost_in_failovers(cluster: MySqlCluster) -> N
     over.set()
 
 
-@further.slow("aurora_lab/cluster/mysql/", "aurora_lab/runtime/mysql/")
+@further.slow("aurora_lab/emulator/dataplane/mysql/", "aurora_lab/emulator/runtime/mysql/")
 def test_a_promotion_goes_on_after_its_region_has_died(
     cluster: MySqlCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -299,7 +299,7 @@ def test_engines_that_aurora_lacks_are_refused(shared: MySqlCluster, engine: str
         shared.ask(shared.one, f"CREATE TABLE other (i int NOT NULL) ENGINE = {engine}")
 
 
-@further.slow("aurora_lab/cluster/mysql/", "aurora_lab/runtime/mysql/")
+@further.slow("aurora_lab/emulator/dataplane/mysql/", "aurora_lab/emulator/runtime/mysql/")
 def test_rows_of_other_engines_from_earlier_releases_reach_readers_and_backups(
     cluster: MySqlCluster, ground: Ground, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -340,7 +340,7 @@ def test_a_writer_that_a_killed_caller_left_frozen_goes_on(cluster: MySqlCluster
     assert cluster.ask(cluster.one, "SELECT 1") == [(1,)]
 
 
-@further.slow("aurora_lab/cluster/mysql/", "aurora_lab/runtime/mysql/")
+@further.slow("aurora_lab/emulator/dataplane/mysql/", "aurora_lab/emulator/runtime/mysql/")
 def test_parameters_are_set_at_once_or_wait_for_a_restart(cluster: MySqlCluster) -> None:
     cluster.start()
     changed = replace(cluster.one, parameters={"max_connections": "77", "performance_schema": "ON"})

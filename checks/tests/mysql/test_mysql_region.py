@@ -19,16 +19,16 @@ from aws_advanced_python_wrapper.errors import FailoverSuccessError
 from botocore.exceptions import ClientError
 from sqlalchemy import create_engine, text
 
-import further
-from aurora_lab.programs.cluster import MYSQL, create
-from aurora_lab.programs.local_names import LocalNames
-from aurora_lab.programs.names import found_by_name
-from aurora_lab.region.outside.client import endpoint_addresses
-from aurora_lab.runtime.mysql.binaries import binaries_of
-from aurora_lab.runtime.mysql.versions import DEFAULT, own_version
-from local_region import MASTER, PASSWORD, LocalRegion, local_region, unique
-from small_cluster import Ground
-from waiting import eventually
+from aurora_lab.emulator.client.client import endpoint_addresses
+from aurora_lab.emulator.runtime.mysql.binaries import binaries_of
+from aurora_lab.emulator.runtime.mysql.versions import DEFAULT, own_version
+from aurora_lab.testing.cluster import MYSQL, create
+from aurora_lab.testing.local_names import LocalNames
+from aurora_lab.testing.names import found_by_name
+from support import further
+from support.local_region import MASTER, PASSWORD, LocalRegion, local_region, unique
+from support.small_cluster import Ground
+from support.waiting import eventually
 
 LOGIN = {"user": MASTER, "password": PASSWORD}
 WRITE = "INSERT INTO notes (line) VALUES ('x')"

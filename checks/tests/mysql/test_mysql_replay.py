@@ -10,14 +10,20 @@ from pathlib import Path
 
 import pytest
 
-import further
-from aurora_lab.cluster.archive import BackupError
-from aurora_lab.cluster.mysql import binlog, replay
-from aurora_lab.cluster.mysql.scheduled_events import DISABLED, ENABLED, REPLICA_SIDE, EventDdl, parse
-from aurora_lab.cluster.types import Source
-from mysql_cluster import DATABASE, MASTER, MySqlCluster
-from small_cluster import Ground
-from waiting import eventually
+from aurora_lab.emulator.dataplane.archive import BackupError
+from aurora_lab.emulator.dataplane.mysql import binlog, replay
+from aurora_lab.emulator.dataplane.mysql.scheduled_events import (
+    DISABLED,
+    ENABLED,
+    REPLICA_SIDE,
+    EventDdl,
+    parse,
+)
+from aurora_lab.emulator.dataplane.types import Source
+from support import further
+from support.mysql_cluster import DATABASE, MASTER, MySqlCluster
+from support.small_cluster import Ground
+from support.waiting import eventually
 
 YEARLY = "ON SCHEDULE EVERY 1 YEAR STARTS '2037-01-01'"
 EVENTS = """
@@ -26,7 +32,7 @@ EVENTS = """
     FROM information_schema.events ORDER BY 1, 2
 """
 
-pytestmark = further.slow("aurora_lab/cluster/mysql/", "aurora_lab/runtime/mysql/")
+pytestmark = further.slow("aurora_lab/emulator/dataplane/mysql/", "aurora_lab/emulator/runtime/mysql/")
 
 
 @pytest.mark.parametrize(

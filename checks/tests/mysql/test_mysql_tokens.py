@@ -9,12 +9,12 @@ from typing import Any
 import pymysql
 import pytest
 
-import further
-from aurora_lab.region.outside.client import endpoint_doors
-from aurora_lab.runtime.mysql.versions import DEFAULT
-from local_region import MASTER, PASSWORD, LocalRegion, local_region
-from mysql_cluster import mysql_runtime
-from waiting import eventually
+from aurora_lab.emulator.client.client import endpoint_doors
+from aurora_lab.emulator.runtime.mysql.versions import DEFAULT
+from support import further
+from support.local_region import MASTER, PASSWORD, LocalRegion, local_region
+from support.mysql_cluster import mysql_runtime
+from support.waiting import eventually
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the plugin is for Linux")
 WHO = "SELECT CURRENT_USER(), @@innodb_read_only"

@@ -10,12 +10,12 @@ from typing import Any
 import pymysql
 import pytest
 
-from aurora_lab.region.outside.client import endpoint_doors
-from aurora_lab.runtime.mysql.server import running_below
-from aurora_lab.runtime.mysql.versions import DEFAULT, EARLIER, own_version
-from local_region import MASTER, PASSWORD, LocalRegion, local_region, unique
-from mysql_cluster import mysql_runtime
-from waiting import eventually
+from aurora_lab.emulator.client.client import endpoint_doors
+from aurora_lab.emulator.runtime.mysql.server import running_below
+from aurora_lab.emulator.runtime.mysql.versions import DEFAULT, EARLIER, own_version
+from support.local_region import MASTER, PASSWORD, LocalRegion, local_region, unique
+from support.mysql_cluster import mysql_runtime
+from support.waiting import eventually
 
 pytestmark = pytest.mark.ci("Aurora MySQL version 3")
 OLDER = "8.0.mysql_aurora.3.05.2"

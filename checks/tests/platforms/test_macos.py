@@ -15,9 +15,9 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.region.home import Home
-from aurora_lab.region.outside.client import stop
-from running import ran
+from aurora_lab.emulator.client.client import stop
+from aurora_lab.emulator.controlplane.home import Home
+from support.running import ran
 
 ROOT = Path(__file__).resolve().parents[3]
 PRETEND = Path(__file__).with_name("pretend_macos.py")

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from running import ran
+from support.running import ran
 
 ROOT = Path(__file__).resolve().parents[3]
 INSTALLING = "aurora: installing the local region"
@@ -56,7 +56,7 @@ def test_without_a_driver(aurora):
 """
 
 pytestmark = [
-    pytest.mark.ci("pytest-aurora", unless=("docker/pytest-aurora/", "aurora_lab/programs/fixtures/")),
+    pytest.mark.ci("pytest-aurora", unless=("docker/pytest-aurora/", "aurora_lab/testing/fixtures/")),
     pytest.mark.timeout(900),
 ]
 

@@ -13,10 +13,10 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from debian_base import make_base
 
-from running import ran
-from waiting import eventually
+from support.debian_base import make_base
+from support.running import ran
+from support.waiting import eventually
 
 ROOT = Path(__file__).resolve().parents[3]
 EXAMPLES = ROOT / "docker" / "region" / "examples"

@@ -17,11 +17,11 @@ import psutil
 import psycopg
 import pytest
 
-from aurora_lab.programs.cluster import ProgramCluster
-from aurora_lab.region.home import Home
-from aurora_lab.region.outside import client
-from aurora_lab.runtime.ports import free_server_port
-from local_region import short_folder, template_folder
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.emulator.runtime.ports import free_server_port
+from aurora_lab.testing.cluster import ProgramCluster
+from support.local_region import short_folder, template_folder
 
 ROOT = Path(__file__).resolve().parents[3]
 LOGIN = {"POSTGRES_USER": "shop", "POSTGRES_PASSWORD": "test", "DB_CLUSTER_IDENTIFIER": "till"}

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 import yaml
 
-from running import ran
+from support.running import ran
 
 ROOT = Path(__file__).resolve().parents[3]
 WORKFLOW: dict[Any, Any] = yaml.safe_load((ROOT / ".github/workflows/release.yml").read_text("utf-8"))

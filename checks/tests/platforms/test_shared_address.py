@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.endpoints import addresses, names
-from aurora_lab.endpoints.certificates import Authority
-from aurora_lab.endpoints.dns import Record, Resolver, Zone
-from aurora_lab.endpoints.router import Router
-from aurora_lab.programs import local_names
-from aurora_lab.programs.redirects import redirected
-from aurora_lab.region.home import Home, RegionInfo
+from aurora_lab.emulator.controlplane.home import Home, RegionInfo
+from aurora_lab.emulator.endpoints import addresses, names
+from aurora_lab.emulator.endpoints.certificates import Authority
+from aurora_lab.emulator.endpoints.dns import Record, Resolver, Zone
+from aurora_lab.emulator.endpoints.router import Router
+from aurora_lab.testing import local_names
+from aurora_lab.testing.redirects import redirected
 
 DNS_ID, REGION = "c7tj4example", "us-west-2"
 WRITER = names.cluster_endpoint("school", DNS_ID, REGION)

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from running import ran
+from support.running import ran
 
 ROOT = Path(__file__).resolve().parents[3]
 REGION = ROOT / "docker" / "region"

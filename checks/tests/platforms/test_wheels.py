@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.runtime import building
-from running import ran
+from aurora_lab.emulator.runtime import building
+from support.running import ran
 
 PROJECT = Path(__file__).resolve().parents[3] / "pyproject.toml"
 """The small install needs nothing more."""

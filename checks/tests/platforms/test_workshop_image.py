@@ -8,9 +8,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from debian_base import make_base
 
-from running import ran
+from support.debian_base import make_base
+from support.running import ran
 
 ROOT = Path(__file__).resolve().parents[3]
 IMAGE = "aurora-lab/workshop-of-tests"
@@ -54,7 +54,7 @@ def run_offline(script: str) -> str:
 
 
 def test_nothing_is_left_to_download() -> None:
-    lines = run_offline("python -m aurora_lab.runtime.prefetch").splitlines()
+    lines = run_offline("python -m aurora_lab.emulator.runtime.prefetch").splitlines()
     assert {line.split()[0] for line in lines if line.endswith(" is here")} == {
         "PostgreSQL",
         "MySQL",

@@ -18,8 +18,8 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.programs.drill.incidents import INCIDENTS
-from running import ran
+from aurora_lab.testing.drill.incidents import INCIDENTS
+from support.running import ran
 
 CLIENTS = Path(__file__).with_name("clients")
 SEEDS = range(1, 11)

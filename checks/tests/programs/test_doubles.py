@@ -6,7 +6,7 @@ from typing import cast
 
 import pytest
 
-from aurora_lab.programs.drill.evidence import Recorder, Row, doubles
+from aurora_lab.testing.drill.evidence import Recorder, Row, doubles
 
 
 class Stored:

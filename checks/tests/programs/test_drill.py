@@ -13,14 +13,14 @@ from xml.etree import ElementTree
 import pytest
 from click.testing import CliRunner
 
-import further
 from aurora_lab.cli import drill as command
-from aurora_lab.programs.drill import report
-from aurora_lab.programs.drill.findings import MISTAKES, Limits, Outcome, judge, new_error
-from aurora_lab.programs.drill.incidents import INCIDENTS, Incident, Scene, Strike
-from aurora_lab.programs.drill.output import last_words
-from aurora_lab.programs.drill.reads import tables_in
-from aurora_lab.programs.drill.run import MORE_STRIKES, another_strike
+from aurora_lab.testing.drill import report
+from aurora_lab.testing.drill.findings import MISTAKES, Limits, Outcome, judge, new_error
+from aurora_lab.testing.drill.incidents import INCIDENTS, Incident, Scene, Strike
+from aurora_lab.testing.drill.output import last_words
+from aurora_lab.testing.drill.reads import tables_in
+from aurora_lab.testing.drill.run import MORE_STRIKES, another_strike
+from support import further
 
 DRILL = (sys.executable, "-m", "aurora_lab.cli", "drill")
 STUBBORN = """
@@ -166,7 +166,7 @@ def drill(folder: Path, source: str, *options: str) -> tuple[int, str, str]:
     return done.returncode, done.stdout, done.stderr
 
 
-@further.slow("aurora_lab/programs/drill/")
+@further.slow("aurora_lab/testing/drill/")
 def test_a_program_that_connects_again_passes(tmp_path: Path) -> None:
     code, said, errors = drill(
         tmp_path, STUBBORN, "--only", "failover", "--only", "cut", "--strikes=2", "--json"
@@ -205,7 +205,7 @@ def test_a_program_that_ends_by_itself_is_not_blamed_for_an_incident(tmp_path: P
     assert "config.toml is missing" in errors
 
 
-@pytest.mark.ci("more programs in the drill", unless="aurora_lab/programs/drill/")
+@pytest.mark.ci("more programs in the drill", unless="aurora_lab/testing/drill/")
 @pytest.mark.parametrize(
     ("source", "incident", "mistakes", "advice"),
     [
@@ -240,7 +240,7 @@ def test_the_verdict_is_true(
     assert advice in " ".join([found["sentence"], *found["examples"]])
 
 
-@pytest.mark.ci("more programs in the drill", unless="aurora_lab/programs/drill/")
+@pytest.mark.ci("more programs in the drill", unless="aurora_lab/testing/drill/")
 @pytest.mark.parametrize(
     ("source", "mistakes"),
     [pytest.param(WORKERS, ["lost workers"], id="workers"), pytest.param(SHRINKING, [], id="a pool")],
@@ -253,7 +253,7 @@ def test_workers_that_ended_are_told_from_a_pool_that_needs_fewer(
     assert (found["mistakes"], found["sessions_after"]) == (mistakes, 1), errors
 
 
-@pytest.mark.ci("more programs in the drill", unless="aurora_lab/programs/drill/")
+@pytest.mark.ci("more programs in the drill", unless="aurora_lab/testing/drill/")
 def test_an_incident_that_goes_wrong_costs_no_other_result(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -13,16 +13,16 @@ from typing import Any
 import pytest
 
 from aurora_lab.cli.drill import PARAMETERS
-from aurora_lab.programs.cluster import MYSQL, MySqlCluster, own_cluster
-from aurora_lab.programs.drill import evidence
-from aurora_lab.programs.drill.binlog import Binlog, value_of
-from aurora_lab.programs.drill.findings import Limits
-from aurora_lab.programs.drill.incidents import INCIDENTS
-from aurora_lab.programs.drill.program import Claim, Program
-from aurora_lab.programs.drill.run import Drill
-from aurora_lab.programs.names import found_by_name
-from aurora_lab.programs.settings import environment
-from mysql_cluster import mysql_runtime
+from aurora_lab.testing.cluster import MYSQL, MySqlCluster, own_cluster
+from aurora_lab.testing.drill import evidence
+from aurora_lab.testing.drill.binlog import Binlog, value_of
+from aurora_lab.testing.drill.findings import Limits
+from aurora_lab.testing.drill.incidents import INCIDENTS
+from aurora_lab.testing.drill.program import Claim, Program
+from aurora_lab.testing.drill.run import Drill
+from aurora_lab.testing.names import found_by_name
+from aurora_lab.testing.settings import environment
+from support.mysql_cluster import mysql_runtime
 
 ORDERS = "CREATE TABLE orders (id int PRIMARY KEY, item text)"
 STORE = "INSERT INTO orders (id, item) VALUES (11, 'it''s\\n###   @1=14'), (12, NULL), (13, 'é')"
@@ -86,7 +86,7 @@ def serve():
 threading.Thread(target=serve, daemon=True).start()
 """
 
-with_a_server = pytest.mark.ci("the drill on MySQL", unless="aurora_lab/programs/drill/")
+with_a_server = pytest.mark.ci("the drill on MySQL", unless="aurora_lab/testing/drill/")
 
 
 @pytest.fixture(scope="module")

@@ -22,10 +22,10 @@ from aws_advanced_python_wrapper import AwsWrapperConnection, release_resources
 from aws_advanced_python_wrapper.errors import FailoverSuccessError
 from sqlalchemy.ext.asyncio import create_async_engine
 
-from aurora_lab.programs.fixtures import RUN, Aurora, Run
-from mysql_cluster import mysql_runtime
-from running import ran
-from waiting import eventually
+from aurora_lab.testing.fixtures import RUN, Aurora, Run
+from support.mysql_cluster import mysql_runtime
+from support.running import ran
+from support.waiting import eventually
 
 READS = "SELECT pg_is_in_recovery()"
 NOTE = "INSERT INTO note VALUES (%s)"
@@ -266,7 +266,7 @@ def test_after_a_test_that_broke_the_cluster_the_next_one_has_a_whole_one(
 
 
 @pytest.mark.ci(
-    "the fixture for MySQL", unless=("aurora_lab/programs/fixtures/", "aurora_lab/programs/lending/")
+    "the fixture for MySQL", unless=("aurora_lab/testing/fixtures/", "aurora_lab/testing/leasing/")
 )
 @pytest.mark.parametrize("incident", ["fail_over", "crash"])
 def test_aurora_mysql_goes_through_the_same(aurora_mysql: Aurora, incident: str) -> None:

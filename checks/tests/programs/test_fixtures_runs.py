@@ -12,13 +12,13 @@ from pathlib import Path
 import psutil
 import pytest
 
-import further
-from aurora_lab.programs.cluster import ProgramCluster, own_cluster
-from aurora_lab.programs.names import found_by_name
-from aurora_lab.programs.settings import environment, url_of
-from aurora_lab.region.outside import client
-from running import ran
-from waiting import eventually
+from aurora_lab.emulator.client import client
+from aurora_lab.testing.cluster import ProgramCluster, own_cluster
+from aurora_lab.testing.names import found_by_name
+from aurora_lab.testing.settings import environment, url_of
+from support import further
+from support.running import ran
+from support.waiting import eventually
 
 PYTEST = (sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-p", "no:randomly", "-rs")
 UNUSED = """
@@ -126,7 +126,7 @@ def test_is_skipped(aurora, what):
     getattr(aurora, what)()
 """
 
-pytestmark = further.slow("aurora_lab/programs/fixtures/", "aurora_lab/programs/lending/")
+pytestmark = further.slow("aurora_lab/testing/fixtures/", "aurora_lab/testing/leasing/")
 
 
 def plain_environment() -> dict[str, str]:
@@ -159,7 +159,7 @@ def test_wider_fixtures_share_a_database_as_long_as_they_live(tmp_path: Path) ->
     [
         "0",
         pytest.param(
-            "2", marks=pytest.mark.ci("several test processes", unless="aurora_lab/programs/fixtures/")
+            "2", marks=pytest.mark.ci("several test processes", unless="aurora_lab/testing/fixtures/")
         ),
     ],
 )
@@ -170,7 +170,7 @@ def test_the_url_is_known_before_tests_are_collected(tmp_path: Path, workers: st
 
 
 def test_a_plugin_that_comes_too_late_for_that_says_so(tmp_path: Path) -> None:
-    (tmp_path / "conftest.py").write_text("pytest_plugins = ['aurora_lab.programs.fixtures']")
+    (tmp_path / "conftest.py").write_text("pytest_plugins = ['aurora_lab.testing.fixtures']")
     said = run(tmp_path, UNUSED, "--aurora-env", PYTEST_DISABLE_PLUGIN_AUTOLOAD="1")
     assert "add `-p aurora_lab.programs.fixtures`" in said
 

@@ -13,11 +13,11 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.endpoints import hosts_file
-from aurora_lab.programs import mysql_client
-from aurora_lab.programs.names import Way, by_driver, found_by_name, own_hosts_file, preloaded, works
-from aurora_lab.region.home import Home
-from aurora_lab.region.outside.sweeping import sweep
+from aurora_lab.emulator.client.sweeping import sweep
+from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.emulator.endpoints import hosts_file
+from aurora_lab.testing import mysql_client
+from aurora_lab.testing.names import Way, by_driver, found_by_name, own_hosts_file, preloaded, works
 
 NAME, ADDRESS = "shop.cluster-abc.us-west-2.rds.amazonaws.com", "127.83.1.2"
 PYTHON = (sys.executable, "-c", f"import socket; print(socket.gethostbyname('{NAME}'))")
@@ -27,8 +27,8 @@ NODE = ("node", "-e", f"require('node:dns').lookup('{NAME}', (error, address) =>
 SHARES = """
 import signal, sys
 from pathlib import Path
-from aurora_lab.endpoints import hosts_file
-from aurora_lab.programs import names
+from aurora_lab.emulator.endpoints import hosts_file
+from aurora_lab.testing import names
 
 shared, name, address = sys.argv[1:]
 hosts_file.FILE = Path(shared)

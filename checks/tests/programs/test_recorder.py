@@ -16,15 +16,15 @@ from typing import Any
 import psycopg
 import pytest
 
-import further
-from aurora_lab.programs.cluster import ProgramCluster, own_cluster
-from aurora_lab.programs.drill import evidence, triggers
-from aurora_lab.programs.drill.evidence import Confirmed
-from aurora_lab.programs.drill.program import Claim
-from aurora_lab.programs.drill.triggers import Triggers
-from aurora_lab.programs.own_region import info_of
-from aurora_lab.programs.settings import environment
-from aurora_lab.runtime.binaries import client_bin
+from aurora_lab.emulator.runtime.binaries import client_bin
+from aurora_lab.testing.cluster import ProgramCluster, own_cluster
+from aurora_lab.testing.drill import evidence, triggers
+from aurora_lab.testing.drill.evidence import Confirmed
+from aurora_lab.testing.drill.program import Claim
+from aurora_lab.testing.drill.triggers import Triggers
+from aurora_lab.testing.own_region import info_of
+from aurora_lab.testing.settings import environment
+from support import further
 
 Session = psycopg.Connection[Any]
 ORDINARY = Path(__file__).with_name("ordinary.sql")
@@ -363,7 +363,7 @@ def doubles_of(store: str, cluster: ProgramCluster, program: Session) -> int:
     return evidence.doubles(Triggers(cluster), {untold}, began)
 
 
-@further.slow("aurora_lab/programs/drill/")
+@further.slow("aurora_lab/testing/drill/")
 def test_a_cut_that_finds_no_write_says_so(cluster: ProgramCluster, program: Session) -> None:
     program.execute(ORDERS)
     assert not Triggers(cluster).cut()

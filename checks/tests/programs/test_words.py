@@ -9,17 +9,10 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.programs.cluster import MYSQL, POSTGRESQL
-from aurora_lab.programs.drill.examples import WAITS, driver_for, example
-from aurora_lab.programs.drill.findings import (
-    Limits,
-    Outcome,
-    errors_go_on,
-    judge,
-    new_error,
-    telling,
-)
-from aurora_lab.programs.drill.output import at_exit, last_words
+from aurora_lab.testing.cluster import MYSQL, POSTGRESQL
+from aurora_lab.testing.drill.examples import WAITS, driver_for, example
+from aurora_lab.testing.drill.findings import Limits, Outcome, errors_go_on, judge, new_error, telling
+from aurora_lab.testing.drill.output import at_exit, last_words
 
 NODE = """\
 node:events:502

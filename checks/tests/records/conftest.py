@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from records_region import FAMILY, Client, PlainRegion
 
-from aurora_lab.region.store import Store
+from aurora_lab.emulator.controlplane.store import Store
+from support.records_region import FAMILY, Client, PlainRegion
 
 
 @pytest.fixture

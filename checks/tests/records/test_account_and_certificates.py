@@ -4,10 +4,10 @@ import re
 from types import SimpleNamespace
 
 import pytest
-from records_region import Client, PlainRegion, a_cluster, an_instance, model_text, refused
 
-from aurora_lab.region.clusters.maintenance import ACTIONS, OPT_IN_TYPES
-from aurora_lab.region.records.account import QUOTAS
+from aurora_lab.emulator.controlplane.clusters.maintenance import ACTIONS, OPT_IN_TYPES
+from aurora_lab.emulator.controlplane.metadata.account import QUOTAS
+from support.records_region import Client, PlainRegion, a_cluster, an_instance, model_text, refused
 
 
 def test_certificate_authorities(call: Client) -> None:

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.region.state.common import Arn, own_name, parse_arn
+from aurora_lab.emulator.controlplane.state.common import Arn, own_name, parse_arn
 
 REGION: Any = SimpleNamespace(name="us-west-2", account="123456789012")
 OWN = "arn:aws:rds:us-west-2:123456789012:"

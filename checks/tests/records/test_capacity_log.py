@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
+from aurora_lab.emulator.controlplane.controllers import capacity
+from aurora_lab.emulator.controlplane.controllers.capacity import CapacityLog, curves, forget_curves
+from aurora_lab.emulator.controlplane.state.metrics import Spread
+from aurora_lab.emulator.controlplane.state.pauses import Sleepers
+from aurora_lab.emulator.controlplane.store import Store
 from aurora_lab.models.serverless import Load, Point, State, acu_seconds, bounds, needed, run
-from aurora_lab.region.state.metrics import Spread
-from aurora_lab.region.state.pauses import Sleepers
-from aurora_lab.region.store import Store
-from aurora_lab.region.workers import capacity
-from aurora_lab.region.workers.capacity import CapacityLog, curves, forget_curves
 
 
 @pytest.fixture

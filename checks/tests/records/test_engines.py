@@ -5,19 +5,19 @@ from types import SimpleNamespace
 from typing import Any, cast
 
 import pytest
-from records_region import FAMILY, Client, PlainRegion, model_text, refused
 
-from aurora_lab.cluster.template import Template
-from aurora_lab.region.api.dispatch import provider_mistakes
-from aurora_lab.region.api.errors import AwsError
-from aurora_lab.region.engines.engine import Engine
-from aurora_lab.region.engines.known import ENGINES, engine_of, engine_of_family
-from aurora_lab.region.engines.versions import Engines
-from aurora_lab.region.rds.provider import RdsProvider
-from aurora_lab.region.records.certificates import AUTHORITY_NAMES
-from aurora_lab.region.records.engines import OTHER_ENGINES, check_engine_version
-from aurora_lab.runtime.base import Runtime
-from paper import PaperRuntime
+from aurora_lab.emulator.controlplane.api.dispatch import provider_mistakes
+from aurora_lab.emulator.controlplane.api.errors import AwsError
+from aurora_lab.emulator.controlplane.engines.engine import Engine
+from aurora_lab.emulator.controlplane.engines.known import ENGINES, engine_of, engine_of_family
+from aurora_lab.emulator.controlplane.engines.versions import Engines
+from aurora_lab.emulator.controlplane.metadata.certificates import AUTHORITY_NAMES
+from aurora_lab.emulator.controlplane.metadata.engines import OTHER_ENGINES, check_engine_version
+from aurora_lab.emulator.controlplane.rds.provider import RdsProvider
+from aurora_lab.emulator.dataplane.template import Template
+from aurora_lab.emulator.runtime.base import Runtime
+from support.paper import PaperRuntime
+from support.records_region import FAMILY, Client, PlainRegion, model_text, refused
 
 ORDERABLE = {
     *("AvailabilityZones", "DBInstanceClass", "Engine", "EngineVersion", "LicenseModel", "MultiAZCapable"),

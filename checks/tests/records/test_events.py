@@ -5,9 +5,9 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import pytest
-from records_region import Client, PlainRegion, model_text, refused
 
-from aurora_lab.region.state.events import CATEGORIES, DATABASE_EVENTS, EVENTS, MULTI_AZ_EVENTS
+from aurora_lab.emulator.controlplane.state.events import CATEGORIES, DATABASE_EVENTS, EVENTS, MULTI_AZ_EVENTS
+from support.records_region import Client, PlainRegion, model_text, refused
 
 NOW = datetime(2026, 11, 23, 12, 0, tzinfo=UTC)
 

@@ -10,7 +10,7 @@ import boto3
 import pytest
 from moto import mock_aws
 
-from aurora_lab.region.state.keys import AWS_MANAGED, find_key, has_lost_key
+from aurora_lab.emulator.controlplane.state.keys import AWS_MANAGED, find_key, has_lost_key
 
 REGION: Any = SimpleNamespace(name="us-west-2", account="123456789012")
 ELSEWHERE: Any = SimpleNamespace(name="eu-west-1", account="123456789012")

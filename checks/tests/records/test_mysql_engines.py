@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from records_region import Client, PlainRegion, refused
 
-from aurora_lab.region.records.engines import check_engine_version
-from aurora_lab.runtime.mysql.versions import DEFAULT, EARLIER
+from aurora_lab.emulator.controlplane.metadata.engines import check_engine_version
+from aurora_lab.emulator.runtime.mysql.versions import DEFAULT, EARLIER
+from support.records_region import Client, PlainRegion, refused
 
 MYSQL = {"Engine": "aurora-mysql"}
 OLDER = "8.0.mysql_aurora.3.05.2"

@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from records_region import Client, PlainRegion, a_cluster, an_instance, refused
 
-from aurora_lab.region.engines.versions import Catalogue
-from aurora_lab.region.parameters.effects import effective_parameters
-from aurora_lab.region.parameters.mysql.table import table
-from aurora_lab.runtime.mysql.versions import DEFAULT
+from aurora_lab.emulator.controlplane.engines.versions import Catalogue
+from aurora_lab.emulator.controlplane.parameters.effects import effective_parameters
+from aurora_lab.emulator.controlplane.parameters.mysql.table import table
+from aurora_lab.emulator.runtime.mysql.versions import DEFAULT
+from support.records_region import Client, PlainRegion, a_cluster, an_instance, refused
 
 FAMILY = "aurora-mysql8.4"
 GROUP = f"default.{FAMILY}"

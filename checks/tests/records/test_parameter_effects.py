@@ -5,16 +5,16 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from records_region import DEFAULT_GROUP, SETTINGS, Client, PlainRegion, a_cluster, an_instance
 
-from aurora_lab.region.api.errors import AwsError
-from aurora_lab.region.parameters.catalogue import parameters
-from aurora_lab.region.parameters.effects import effective_parameters
-from aurora_lab.region.records.engines import instance_class, instance_classes
-from aurora_lab.region.store import Document
-from aurora_lab.runtime.base import RuntimeUnavailableError
-from aurora_lab.runtime.binaries import find_binaries
-from running import ran
+from aurora_lab.emulator.controlplane.api.errors import AwsError
+from aurora_lab.emulator.controlplane.metadata.engines import instance_class, instance_classes
+from aurora_lab.emulator.controlplane.parameters.catalogue import parameters
+from aurora_lab.emulator.controlplane.parameters.effects import effective_parameters
+from aurora_lab.emulator.controlplane.store import Document
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.binaries import find_binaries
+from support.records_region import DEFAULT_GROUP, SETTINGS, Client, PlainRegion, a_cluster, an_instance
+from support.running import ran
 
 Settings = dict[str, str]
 NAMES = {row["name"] for row in SETTINGS}

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from aurora_lab.region.parameters.parameter import FormulaError, Host, evaluate, is_formula
+from aurora_lab.emulator.controlplane.parameters.parameter import FormulaError, Host, evaluate, is_formula
 
 GIB = 1 << 30
 LARGE = Host(memory=16 * GIB, vcpus=2)

@@ -3,9 +3,9 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from records_region import DEFAULT_GROUP, FAMILY, Client, PlainRegion, a_cluster, an_instance, refused
 
-from aurora_lab.region.api.errors import AwsError
+from aurora_lab.emulator.controlplane.api.errors import AwsError
+from support.records_region import DEFAULT_GROUP, FAMILY, Client, PlainRegion, a_cluster, an_instance, refused
 
 LEVELS = pytest.mark.parametrize("level", ["Cluster", ""], ids=["cluster", "instance"])
 

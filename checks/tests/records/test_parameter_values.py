@@ -1,10 +1,10 @@
 from __future__ import annotations
 
 import pytest
-from records_region import DEFAULT_GROUP, FAMILY, SETTINGS, Client, PlainRegion, refused
 
-from aurora_lab.region.engines.versions import Catalogue
-from aurora_lab.region.parameters.catalogue import DATABASE, parameters
+from aurora_lab.emulator.controlplane.engines.versions import Catalogue
+from aurora_lab.emulator.controlplane.parameters.catalogue import DATABASE, parameters
+from support.records_region import DEFAULT_GROUP, FAMILY, SETTINGS, Client, PlainRegion, refused
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.region.store import Store
+from aurora_lab.emulator.controlplane.store import Store
 
 
 @pytest.fixture

@@ -3,11 +3,11 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from records_region import DEFAULT_GROUP, Client, PlainRegion, a_cluster, an_instance, refused
 
-from aurora_lab.region.api.errors import AwsError
-from aurora_lab.region.records.subnets import DEFAULT_SUBNETS
-from aurora_lab.region.records.tags import tags_at_creation, tags_of
+from aurora_lab.emulator.controlplane.api.errors import AwsError
+from aurora_lab.emulator.controlplane.metadata.subnets import DEFAULT_SUBNETS
+from aurora_lab.emulator.controlplane.metadata.tags import tags_at_creation, tags_of
+from support.records_region import DEFAULT_GROUP, Client, PlainRegion, a_cluster, an_instance, refused
 
 SUBNETS = ["subnet-0123456789abcdef0", "subnet-0123456789abcdef1"]
 

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.runtime.base import RuntimeUnavailableError
-from aurora_lab.runtime.select import choose
-from local_proxies import proxy_before
-from local_region import QUICK, LocalRegion, delete_clusters, delete_databases, local_region
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.select import choose
+from support.local_proxies import proxy_before
+from support.local_region import QUICK, LocalRegion, delete_clusters, delete_databases, local_region
 
 
 @pytest.hookimpl(wrapper=True)

@@ -12,9 +12,9 @@ from pathlib import Path
 import pexpect  # type: ignore[import-untyped]
 import pytest
 
-from aurora_lab.region.outside.environment import enter
-from aurora_lab.region.outside.launchers import lead_aws_cli
-from local_region import MASTER, PASSWORD, LocalRegion, unique
+from aurora_lab.emulator.client.environment import enter
+from aurora_lab.emulator.client.launchers import lead_aws_cli
+from support.local_region import MASTER, PASSWORD, LocalRegion, unique
 
 Type = Callable[[str], str]
 

@@ -9,16 +9,9 @@ from typing import Any, cast
 
 import pytest
 
-from aurora_lab.region.clusters.documents import earliest_moment
-from aurora_lab.region.state.clock import LabClock
-from local_region import (
-    LocalRegion,
-    delete_clusters,
-    eventually,
-    local_region,
-    refused,
-    unique,
-)
+from aurora_lab.emulator.controlplane.clusters.documents import earliest_moment
+from aurora_lab.emulator.controlplane.state.clock import LabClock
+from support.local_region import LocalRegion, delete_clusters, eventually, local_region, refused, unique
 
 
 @pytest.fixture(scope="module")

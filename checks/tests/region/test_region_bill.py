@@ -11,12 +11,12 @@ from typing import Any
 import click.testing
 import pytest
 
-import further
 from aurora_lab.cli.main import main
+from aurora_lab.course.views.bill_picture import ClusterBill, cluster_bill
+from aurora_lab.emulator.client import client
 from aurora_lab.models.price_book import price_book
-from aurora_lab.region.outside import client
-from aurora_lab.view.bill_picture import ClusterBill, cluster_bill
-from local_region import LocalRegion, eventually, local_region, unique
+from support import further
+from support.local_region import LocalRegion, eventually, local_region, unique
 
 SCALE = 60.0
 """A lab minute is a second."""

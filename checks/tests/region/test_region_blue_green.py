@@ -9,11 +9,11 @@ from typing import Any
 import psycopg
 import pytest
 
-import further
-from aurora_lab.cluster.logical_copy import GRANTS, SCHEMA, VIEWS
-from chance import seeded
-from local_proxies import proxy_before
-from local_region import (
+from aurora_lab.emulator.dataplane.logical_copy import GRANTS, SCHEMA, VIEWS
+from support import further
+from support.chance import seeded
+from support.local_proxies import proxy_before
+from support.local_region import (
     LocalRegion,
     delete_clusters,
     eventually,
@@ -22,8 +22,8 @@ from local_region import (
     refused,
     unique,
 )
-from local_upgrades import NEWEST, UPGRADE_SECONDS
-from referee import Referee
+from support.local_upgrades import NEWEST, UPGRADE_SECONDS
+from support.referee import Referee
 
 pytestmark = pytest.mark.user
 
@@ -229,7 +229,7 @@ def test_views_and_grants_have_fingerprints_of_their_own(region: LocalRegion) ->
 
 
 @pytest.mark.parametrize("count", [5, pytest.param(20, marks=pytest.mark.ci("many databases are upgraded"))])
-@further.slow("aurora_lab/region/blue_green/")
+@further.slow("aurora_lab/emulator/controlplane/blue_green/")
 def test_a_shop_of_many_databases_is_switched_over_with_all_that_it_has(
     region: LocalRegion, count: int
 ) -> None:

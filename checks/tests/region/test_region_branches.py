@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-import further
-from local_region import LocalRegion, eventually, local_region
-from stub_region import client_error
+from support import further
+from support.local_region import LocalRegion, eventually, local_region
+from support.stub_region import client_error
 
 COUNT = "SELECT count(*) FROM orders"
 HOUR = 3600

@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
-from local_region import MASTER, PASSWORD, LocalRegion, eventually, on_each_runtime, unique
-from referee import Referee
-from running import ran
+from support.local_region import MASTER, PASSWORD, LocalRegion, eventually, on_each_runtime, unique
+from support.referee import Referee
+from support.running import ran
 
 AWS = str(Path(sys.executable).with_name("aws"))
 

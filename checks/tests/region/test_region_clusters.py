@@ -6,9 +6,9 @@ import psycopg
 import pytest
 
 from aurora_lab.course.region_view import Login, RegionView
-from aurora_lab.region.engines.postgresql import RESERVED_WORDS
-from aurora_lab.runtime.ports import free_server_port
-from local_region import MASTER, PASSWORD, LocalRegion, eventually, on_each_runtime, refused, unique
+from aurora_lab.emulator.controlplane.engines.postgresql import RESERVED_WORDS
+from aurora_lab.emulator.runtime.ports import free_server_port
+from support.local_region import MASTER, PASSWORD, LocalRegion, eventually, on_each_runtime, refused, unique
 
 pytestmark = pytest.mark.user
 

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-import further
-from local_region import LocalRegion, delete_cluster, unique
-from local_upgrades import NEWEST, UPGRADE_SECONDS, upgrade
+from support import further
+from support.local_region import LocalRegion, delete_cluster, unique
+from support.local_upgrades import NEWEST, UPGRADE_SECONDS, upgrade
 
 COMPRESSED = "SELECT DISTINCT pg_column_compression(x), length(x) FROM long"
 
-pytestmark = further.slow("aurora_lab/region/clusters/upgrades.py", "aurora_lab/cluster/upgrading.py")
+pytestmark = further.slow(
+    "aurora_lab/emulator/controlplane/clusters/upgrades.py", "aurora_lab/emulator/dataplane/upgrading.py"
+)
 
 
 @further.upgrades

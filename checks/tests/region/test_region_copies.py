@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-import further
-from paper_databases import PaperDatabases, paper_databases
-from waiting import eventually
+from support import further
+from support.paper_databases import PaperDatabases, paper_databases
+from support.waiting import eventually
 
 COURSE = [{"Key": "course", "Value": "aurora"}]
 OTHER = [{"Key": "other", "Value": "one"}]

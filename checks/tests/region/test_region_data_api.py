@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from local_region import MASTER, PASSWORD, QUICK, LocalRegion, eventually, refused
+from support.local_region import MASTER, PASSWORD, QUICK, LocalRegion, eventually, refused
 
 Ask = Callable[..., dict[str, Any]]
 Login = dict[str, str]

@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.region.api.errors import AwsError
-from aurora_lab.region.data_api.values import TYPES, Fields, Statement
-from local_region import MASTER, PASSWORD, LocalRegion, refused
+from aurora_lab.emulator.controlplane.api.errors import AwsError
+from aurora_lab.emulator.controlplane.data_api.values import TYPES, Fields, Statement
+from support.local_region import MASTER, PASSWORD, LocalRegion, refused
 
 LONG = {"longValue": 1}
 UUID = "6a2f41a3-c54c-fce8-32d2-0324e1c32e22"

@@ -5,9 +5,9 @@ from __future__ import annotations
 import psycopg
 import pytest
 
-import further
-from local_databases import available, host, make, reads, replicate, shown
-from local_region import LocalRegion, eventually, on_each_runtime, refused
+from support import further
+from support.local_databases import available, host, make, reads, replicate, shown
+from support.local_region import LocalRegion, eventually, on_each_runtime, refused
 
 
 @on_each_runtime

@@ -11,17 +11,11 @@ import pytest
 from botocore.exceptions import BotoCoreError, ClientError
 from botocore.parsers import ResponseParserError
 
-from aurora_lab.region.outside.client import RegionError
-from chance import seeded
-from local_databases import available, host, make, replicate, shown, synchronous
-from local_region import (
-    LocalRegion,
-    delete_databases,
-    eventually,
-    local_region,
-    unique,
-)
-from referee import Referee
+from aurora_lab.emulator.client.client import RegionError
+from support.chance import seeded
+from support.local_databases import available, host, make, replicate, shown, synchronous
+from support.local_region import LocalRegion, delete_databases, eventually, local_region, unique
+from support.referee import Referee
 
 MOMENTS = int(os.environ.get("AURORA_LAB_KILLS", "5"))
 """How many moments a usual run tries; more by hand with AURORA_LAB_KILLS=50."""

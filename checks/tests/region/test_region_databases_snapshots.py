@@ -8,12 +8,12 @@ from pathlib import Path
 
 import pytest
 
-import further
-from local_databases import available, host, make, replicate
-from local_region import LocalRegion, unique
-from paper import PaperPlane
-from paper_databases import PaperDatabase, PaperDatabases, paper_databases
-from waiting import eventually
+from support import further
+from support.local_databases import available, host, make, replicate
+from support.local_region import LocalRegion, unique
+from support.paper import PaperPlane
+from support.paper_databases import PaperDatabase, PaperDatabases, paper_databases
+from support.waiting import eventually
 
 
 @pytest.fixture

@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.region.api.errors import AwsError
-from aurora_lab.region.databases.documents import overlap
-from paper_databases import PaperDatabases, paper_databases
-from waiting import eventually
+from aurora_lab.emulator.controlplane.api.errors import AwsError
+from aurora_lab.emulator.controlplane.rds_instances.documents import overlap
+from support.paper_databases import PaperDatabases, paper_databases
+from support.waiting import eventually
 
 ROLE = "arn:aws:iam::123456789012:role/monitoring"
 VALUE, COMBINATION = "InvalidParameterValue", "InvalidParameterCombination"

@@ -11,13 +11,13 @@ from typing import Any
 
 import pytest
 
-import further
-from aurora_lab.region.clusters.documents import DAY_SECONDS, snapshot_is_due
-from aurora_lab.region.state.clock import timestamp
-from local_databases import available, host, make
-from local_region import LocalRegion, unique
-from paper_databases import PaperDatabase, PaperDatabases, paper_databases
-from waiting import eventually
+from aurora_lab.emulator.controlplane.clusters.documents import DAY_SECONDS, snapshot_is_due
+from aurora_lab.emulator.controlplane.state.clock import timestamp
+from support import further
+from support.local_databases import available, host, make
+from support.local_region import LocalRegion, unique
+from support.paper_databases import PaperDatabase, PaperDatabases, paper_databases
+from support.waiting import eventually
 
 
 @pytest.fixture

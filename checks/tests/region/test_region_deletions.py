@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.region.api.errors import AwsError
-from paper import PaperPlane
-from paper_databases import PaperDatabases, paper_databases
+from aurora_lab.emulator.controlplane.api.errors import AwsError
+from support.paper import PaperPlane
+from support.paper_databases import PaperDatabases, paper_databases
 
 
 @pytest.fixture

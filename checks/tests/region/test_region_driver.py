@@ -7,9 +7,9 @@ from typing import Any
 import psycopg
 import pytest
 
-from aurora_lab.region.outside import client
-from aws_driver import WHERE, Driver
-from local_region import LocalRegion, eventually
+from aurora_lab.emulator.client import client
+from support.aws_driver import WHERE, Driver
+from support.local_region import LocalRegion, eventually
 
 
 @pytest.mark.ci("long scenes")

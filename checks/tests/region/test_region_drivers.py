@@ -6,9 +6,9 @@ import sys
 
 import pytest
 
-from local_dsql import DsqlCluster
-from local_region import MASTER, PASSWORD, LocalRegion
-from running import ran
+from support.local_dsql import DsqlCluster
+from support.local_region import MASTER, PASSWORD, LocalRegion
+from support.running import ran
 
 ASYNCPG = """
 import asyncio, sys

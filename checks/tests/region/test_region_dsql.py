@@ -14,9 +14,9 @@ from botocore.exceptions import ClientError
 from psycopg.errors import SerializationFailure
 
 from aurora_lab.course.region_view import RegionView, SqlError
-from local_dsql import DsqlCluster, delete_dsql_clusters
-from local_region import LocalRegion, eventually
-from running import ran
+from support.local_dsql import DsqlCluster, delete_dsql_clusters
+from support.local_region import LocalRegion, eventually
+from support.running import ran
 
 ACCOUNTS = (
     "CREATE TABLE account (id int PRIMARY KEY, name text UNIQUE, balance int NOT NULL CHECK (balance >= 0))",

@@ -10,10 +10,10 @@ import psycopg
 import pytest
 from psycopg.errors import SerializationFailure, UniqueViolation
 
-import further
-from local_dsql import DsqlCluster
-from local_region import LocalRegion
-from snapshot_model import Block, Table
+from support import further
+from support.local_dsql import DsqlCluster
+from support.local_region import LocalRegion
+from support.snapshot_model import Block, Table
 
 SESSIONS, STEPS, KEYS = 4, 250, 5
 

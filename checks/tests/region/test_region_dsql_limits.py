@@ -10,16 +10,16 @@ import psycopg
 import pytest
 from botocore.exceptions import ClientError
 
-from aurora_lab.region.api.dispatch import method_name
-from aurora_lab.region.dsql.provider import TABLES, DsqlProvider
-from local_dsql import DsqlCluster, delete_dsql_clusters
-from local_region import LocalRegion
+from aurora_lab.emulator.controlplane.api.dispatch import method_name
+from aurora_lab.emulator.controlplane.dsql.provider import TABLES, DsqlProvider
+from support.local_dsql import DsqlCluster, delete_dsql_clusters
+from support.local_region import LocalRegion
 
 MANY = ", ".join(f"c{number} int" for number in range(256))
 NINE = ", ".join(f"c{number}" for number in range(9))
 LETTERS = b64encode(random.Random(1).randbytes(675_000)).decode()
 
-pytestmark = pytest.mark.ci("the limits of DSQL", unless="aurora_lab/region/dsql/")
+pytestmark = pytest.mark.ci("the limits of DSQL", unless="aurora_lab/emulator/controlplane/dsql/")
 
 
 @pytest.fixture

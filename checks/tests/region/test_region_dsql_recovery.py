@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 from botocore.exceptions import ClientError
 
-from local_dsql import DsqlCluster, delete_dsql_clusters
-from local_region import LocalRegion
+from support.local_dsql import DsqlCluster, delete_dsql_clusters
+from support.local_region import LocalRegion
 
 
 @pytest.fixture

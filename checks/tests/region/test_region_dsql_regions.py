@@ -10,10 +10,10 @@ import pytest
 from botocore.exceptions import ClientError
 from psycopg.errors import SerializationFailure
 
-import further
 from aurora_lab.course import checkpoint
-from aurora_lab.region.outside import client
-from local_region import LocalRegion, eventually, local_region
+from aurora_lab.emulator.client import client
+from support import further
+from support.local_region import LocalRegion, eventually, local_region
 
 HERE, THERE, WITNESS = "us-west-2", "us-east-1", "us-east-2"
 CONTINENT = {"witnessRegion": WITNESS}

@@ -6,10 +6,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from aurora_lab.region.dsql.statements import Kind, check, split
-from aurora_lab.region.dsql.transaction import held
-from aurora_lab.region.protocol.messages import RefusedError
-from aurora_lab.region.protocol.tokens import scan
+from aurora_lab.emulator.controlplane.dsql.statements import Kind, check, split
+from aurora_lab.emulator.controlplane.dsql.transaction import held
+from aurora_lab.emulator.controlplane.pgwire.messages import RefusedError
+from aurora_lab.emulator.controlplane.pgwire.tokens import scan
 
 
 @pytest.mark.parametrize(

@@ -7,9 +7,9 @@ import sys
 import psutil
 import pytest
 
-from aurora_lab.region.outside import client
-from local_region import LocalRegion, eventually, on_each_runtime, unique
-from running import ran
+from aurora_lab.emulator.client import client
+from support.local_region import LocalRegion, eventually, on_each_runtime, unique
+from support.running import ran
 
 WHERE = "SELECT aurora_db_instance_identifier()"
 

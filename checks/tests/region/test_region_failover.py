@@ -5,7 +5,7 @@ from __future__ import annotations
 import psycopg
 import pytest
 
-from local_region import LocalRegion, eventually, on_each_runtime
+from support.local_region import LocalRegion, eventually, on_each_runtime
 
 
 @on_each_runtime

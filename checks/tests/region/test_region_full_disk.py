@@ -12,12 +12,12 @@ from typing import Any
 import pytest
 from botocore.exceptions import ClientError
 
-from aurora_lab.region.api.errors import internal_failure
-from aurora_lab.region.outside import client
-from aurora_lab.runtime.disk import is_full
-from local_region import MASTER, PASSWORD, LocalRegion, eventually, template_folder
-from server_place import fill, small_disk
-from stub_region import boto, serving
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.api.errors import internal_failure
+from aurora_lab.emulator.runtime.disk import is_full
+from support.local_region import MASTER, PASSWORD, LocalRegion, eventually, template_folder
+from support.server_place import fill, small_disk
+from support.stub_region import boto, serving
 
 
 def shown(region: LocalRegion) -> dict[str, Any]:

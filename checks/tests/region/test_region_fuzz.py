@@ -5,9 +5,9 @@ from __future__ import annotations
 import psutil
 import pytest
 
-from chance import seeded
-from fuzzing import cases, run
-from local_region import local_region
+from support.chance import seeded
+from support.fuzzing import cases, run
+from support.local_region import local_region
 
 REQUESTS = 2_000
 GROWTH = 120_000_000

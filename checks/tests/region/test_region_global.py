@@ -9,12 +9,12 @@ from collections.abc import Iterator
 import pytest
 from botocore.exceptions import ClientError
 
-import further
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.region.outside import client
-from local_region import LocalRegion, eventually, local_region
-from referee import Referee
-from two_regions import AWAY, HOME, TwoRegions
+from aurora_lab.emulator.client import client
+from support import further
+from support.local_region import LocalRegion, eventually, local_region
+from support.referee import Referee
+from support.two_regions import AWAY, HOME, TwoRegions
 
 
 @pytest.fixture(scope="module")

@@ -13,13 +13,13 @@ import boto3
 import psycopg
 import pytest
 
-from aurora_lab.region.home import DUMMY_KEY, DUMMY_SECRET
-from aurora_lab.region.iam_authentication.keeper import Place, why_not
-from aurora_lab.region.outside.client import endpoint_doors
-from aws_driver import Driver
-from local_proxies import NETWORK
-from local_region import LocalRegion, eventually, unique
-from running import ran
+from aurora_lab.emulator.client.client import endpoint_doors
+from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET
+from aurora_lab.emulator.controlplane.iam_authentication.keeper import Place, why_not
+from support.aws_driver import Driver
+from support.local_proxies import NETWORK
+from support.local_region import LocalRegion, eventually, unique
+from support.running import ran
 
 if TYPE_CHECKING:
     from conftest import SharedRegion

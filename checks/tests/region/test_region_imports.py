@@ -6,9 +6,9 @@ import json
 import sys
 from pathlib import Path
 
-from aurora_lab.region.home import Home
-from aurora_lab.runtime.building import own_folder
-from running import ran
+from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.emulator.runtime.building import own_folder
+from support.running import ran
 
 LATER = {
     *(
@@ -22,14 +22,24 @@ LATER = {
         "werkzeug",
     ),
     *("cbor2", "difflib", "statistics", "tarfile"),
-    *("urllib.request", "importlib.metadata", "unittest", "docker", "aurora_lab.region.rds.provider"),
-    *("aurora_lab.models.billing", "aurora_lab.cluster.mysql", "aurora_lab.runtime.mysql.server"),
+    *(
+        "urllib.request",
+        "importlib.metadata",
+        "unittest",
+        "docker",
+        "aurora_lab.emulator.controlplane.rds.provider",
+    ),
+    *(
+        "aurora_lab.models.billing",
+        "aurora_lab.emulator.dataplane.mysql",
+        "aurora_lab.emulator.runtime.mysql.server",
+    ),
 }
 MOST_OWN = 215
 """A module of the lab's takes a millisecond. Whoever needs more at the start may find others that can wait."""
 PROGRAM = """
 import json, os, signal, sys
-from aurora_lab.region import daemon
+from aurora_lab.emulator.controlplane import daemon
 
 def say(**message):
     if message.get("ready"):
@@ -57,6 +67,6 @@ def test_a_region_is_ready_before_it_loads_what_requests_need(server_folder: Pat
     home = Home(server_folder / "home")
     imported(home)  # the first start may have to make a template
     found = imported(home)
-    assert "aurora_lab.region.lab.api" in found
+    assert "aurora_lab.emulator.controlplane.lab_api.api" in found
     assert not LATER & found
     assert sum(name.startswith("aurora_lab") for name in found) <= MOST_OWN

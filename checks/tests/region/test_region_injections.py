@@ -10,13 +10,13 @@ from time import monotonic
 
 import pytest
 
-import further
-from aurora_lab.region.clusters import injections
-from aurora_lab.region.clusters.injections import Injection
-from aurora_lab.region.outside import client
-from aurora_lab.runtime.base import RuntimeUnavailableError
-from aurora_lab.runtime.select import choose
-from local_region import LocalRegion, eventually, local_region
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.clusters import injections
+from aurora_lab.emulator.controlplane.clusters.injections import Injection
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.select import choose
+from support import further
+from support.local_region import LocalRegion, eventually, local_region
 
 LONG = 3600
 """Seconds that no test outlasts: it ends such an injection with another one."""

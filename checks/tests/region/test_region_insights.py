@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 from botocore.exceptions import ClientError
 
-from aurora_lab.region.insights import Sample, dimensions, load, matching, tokenized
-from local_region import LocalRegion, eventually
+from aurora_lab.emulator.controlplane.insights import Sample, dimensions, load, matching, tokenized
+from support.local_region import LocalRegion, eventually
 
 
 @pytest.mark.parametrize(

@@ -7,10 +7,10 @@ from typing import Any
 import psycopg
 import pytest
 
-import further
+from aurora_lab.emulator.client import client
 from aurora_lab.models.billed_io import write_units
-from aurora_lab.region.outside import client
-from local_region import LocalRegion, eventually
+from support import further
+from support.local_region import LocalRegion, eventually
 
 MB = 1_000_000
 LOAD = """

@@ -8,14 +8,8 @@ from typing import Any, cast
 
 import pytest
 
-from aurora_lab.region.state.keys import Key, find_key, has_lost_key
-from local_region import (
-    LocalRegion,
-    eventually,
-    local_region,
-    refused,
-    unique,
-)
+from aurora_lab.emulator.controlplane.state.keys import Key, find_key, has_lost_key
+from support.local_region import LocalRegion, eventually, local_region, refused, unique
 
 RECOVERABLE = "inaccessible-encryption-credentials-recoverable"
 FINAL = "inaccessible-encryption-credentials"

@@ -12,15 +12,8 @@ import pytest
 from botocore.exceptions import BotoCoreError, ClientError
 from botocore.parsers import ResponseParserError
 
-from chance import seeded
-from local_region import (
-    MASTER,
-    PASSWORD,
-    LocalRegion,
-    eventually,
-    local_region,
-    unique,
-)
+from support.chance import seeded
+from support.local_region import MASTER, PASSWORD, LocalRegion, eventually, local_region, unique
 
 MOMENTS = int(os.environ.get("AURORA_LAB_KILLS", "12"))
 """How many moments a usual run tries; the issue's fifty are run with AURORA_LAB_KILLS=50."""
@@ -149,7 +142,7 @@ def test_stopped_cleanly_it_comes_back_with_everything() -> None:
         host = region.describe(name)["Endpoint"]
         region.ask(host, "CREATE TABLE kept AS SELECT 5 AS n")
         before = region.info
-        from aurora_lab.region.outside import client
+        from aurora_lab.emulator.client import client
 
         assert client.stop(region.home) is True
         assert client.stop(region.home) is False

@@ -8,13 +8,13 @@ import psycopg
 import pytest
 from botocore.exceptions import ClientError
 
-import further
 from aurora_lab.course import waiting
-from aurora_lab.course.stages import cluster
-from aurora_lab.course.stages.cluster import LabCluster
+from aurora_lab.course.scenarios import cluster
+from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.waiting import StillWaitingError
-from local_region import LocalRegion, eventually
-from two_regions import AWAY, HOME, TwoRegions
+from support import further
+from support.local_region import LocalRegion, eventually
+from support.two_regions import AWAY, HOME, TwoRegions
 
 
 @pytest.fixture

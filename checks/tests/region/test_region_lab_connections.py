@@ -12,11 +12,11 @@ import pytest
 from psycopg_pool import ConnectionPool
 from sqlalchemy import create_engine, text
 
-import further
-from aurora_lab.course.stages import lesson_14
-from aurora_lab.course.stages.all import ExperimentCluster
-from local_experiments import experiment
-from local_region import LocalRegion
+from aurora_lab.course.scenarios import lesson_14
+from aurora_lab.course.scenarios.all import ExperimentCluster
+from support import further
+from support.local_experiments import experiment
+from support.local_region import LocalRegion
 
 Sell = Callable[[int], None]
 ORDER = "insert into orders (number) values (%s)"

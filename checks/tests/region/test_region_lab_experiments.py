@@ -8,12 +8,12 @@ import psycopg
 import pytest
 from matplotlib import pyplot as plt
 
-import further
-from aurora_lab.course.stages import capacity, incidents
-from aurora_lab.course.stages.all import ExperimentCluster
-from aurora_lab.course.stages.incidents import Tries
-from local_experiments import experiment
-from local_region import QUICK, LocalRegion
+from aurora_lab.course.scenarios import capacity, incidents
+from aurora_lab.course.scenarios.all import ExperimentCluster
+from aurora_lab.course.scenarios.incidents import Tries
+from support import further
+from support.local_experiments import experiment
+from support.local_region import QUICK, LocalRegion
 
 
 @pytest.fixture

@@ -8,12 +8,12 @@ from typing import Any
 import psycopg
 import pytest
 
-import further
-from aurora_lab.course.stages import lesson_16
-from aurora_lab.course.stages.all import ExperimentCluster
-from aurora_lab.course.stages.lesson_16 import INCIDENTS, LOOKUPS, culprit
-from local_experiments import experiment
-from local_region import LocalRegion, eventually
+from aurora_lab.course.scenarios import lesson_16
+from aurora_lab.course.scenarios.all import ExperimentCluster
+from aurora_lab.course.scenarios.lesson_16 import INCIDENTS, LOOKUPS, culprit
+from support import further
+from support.local_experiments import experiment
+from support.local_region import LocalRegion, eventually
 
 SEED = 7
 END = "select pg_terminate_backend(pid) from pg_stat_activity where application_name = %s"

@@ -11,13 +11,14 @@ from typing import Any
 import psycopg
 import pytest
 
-from aurora_lab.course.stages import lesson_15
-from aurora_lab.course.stages.all import ExperimentCluster
-from local_experiments import experiment
-from local_region import LocalRegion
+from aurora_lab.course.scenarios import lesson_15
+from aurora_lab.course.scenarios.all import ExperimentCluster
+from support.local_experiments import experiment
+from support.local_region import LocalRegion
 
 pytestmark = pytest.mark.ci(
-    "what lessons do to clusters", unless=("aurora_lab/course/lab_", "aurora_lab/region/blue_green/")
+    "what lessons do to clusters",
+    unless=("aurora_lab/course/lab_", "aurora_lab/emulator/controlplane/blue_green/"),
 )
 WINDOWS = ("PreferredMaintenanceWindow", "PreferredBackupWindow")
 

@@ -11,12 +11,12 @@ from typing import Any
 
 import pytest
 
+from aurora_lab.emulator.client.metered import GB, LabTime, Series, UnknownClusterError, meter
+from aurora_lab.emulator.controlplane.state.clock import timestamp
+from aurora_lab.emulator.controlplane.state.region_state import Ledger
+from aurora_lab.emulator.controlplane.store import Document, Store
 from aurora_lab.models.billing import Support, bill
 from aurora_lab.models.price_book import price_book
-from aurora_lab.region.outside.metered import GB, LabTime, Series, UnknownClusterError, meter
-from aurora_lab.region.state.clock import timestamp
-from aurora_lab.region.state.region_state import Ledger
-from aurora_lab.region.store import Document, Store
 
 NOON = datetime(2026, 12, 1, 12, tzinfo=UTC)
 

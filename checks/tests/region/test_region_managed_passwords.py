@@ -9,9 +9,9 @@ from typing import Any
 import psycopg
 import pytest
 
-from aurora_lab.region.outside import client
-from aurora_lab.region.store import Store
-from local_region import MASTER, LocalRegion, eventually, local_region, refused, unique
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.store import Store
+from support.local_region import MASTER, LocalRegion, eventually, local_region, refused, unique
 
 COMBINATION = "InvalidParameterCombination"
 

@@ -6,9 +6,9 @@ import psutil
 import pytest
 from botocore.exceptions import ClientError
 
-from aurora_lab.region.outside import client
-from local_region import local_region
-from waiting import eventually
+from aurora_lab.emulator.client import client
+from support.local_region import local_region
+from support.waiting import eventually
 
 QUOTA = 40
 

@@ -6,8 +6,8 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from aurora_lab.region.outside import client
-from local_region import LocalRegion, eventually
+from aurora_lab.emulator.client import client
+from support.local_region import LocalRegion, eventually
 
 
 def points(region: LocalRegion, metric: str, statistic: str, **dimensions: str) -> list[float]:

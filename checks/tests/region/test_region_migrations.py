@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from local_databases import host, make
-from local_region import LocalRegion, unique
+from support.local_databases import host, make
+from support.local_region import LocalRegion, unique
 
 
 def test_an_rds_database_becomes_a_cluster(region: LocalRegion) -> None:

@@ -9,11 +9,11 @@ from pathlib import Path
 import psutil
 import pytest
 
-from aurora_lab.region import daemon
-from aurora_lab.region.home import Home, RegionInfo
-from aurora_lab.region.outside import client
-from aurora_lab.runtime.processes import alive
-from local_region import LocalRegion, eventually, short_folder, template_folder
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane import daemon
+from aurora_lab.emulator.controlplane.home import Home, RegionInfo
+from aurora_lab.emulator.runtime.processes import alive
+from support.local_region import LocalRegion, eventually, short_folder, template_folder
 
 pytestmark = pytest.mark.user
 

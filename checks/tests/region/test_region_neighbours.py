@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from another_user import printed_by
 from aurora_lab.course.surroundings import tools_folder
-from aurora_lab.region.home import Home
-from local_region import MASTER, PASSWORD, LocalRegion, local_region, short_folder
-from running import ran
+from aurora_lab.emulator.controlplane.home import Home
+from support.another_user import printed_by
+from support.local_region import MASTER, PASSWORD, LocalRegion, local_region, short_folder
+from support.running import ran
 
 ROOT = os.geteuid() == 0
 NEIGHBOUR = 4711
@@ -151,7 +151,7 @@ def test_memory_that_a_neighbour_has_taken_first_is_not_used(monkeypatch: pytest
         taken.mkdir()
         os.chown(taken, 4711, 4711)
         monkeypatch.setenv("AURORA_LAB_MEMORY", "1")
-        monkeypatch.setattr("aurora_lab.region.home.MEMORY", folder)
+        monkeypatch.setattr("aurora_lab.emulator.controlplane.home.MEMORY", folder)
         with pytest.raises(PermissionError, match="belongs to another user"):
             Home(folder / "home").close_to_others()
     finally:

@@ -7,9 +7,9 @@ from typing import Any
 
 import psutil
 
-import further
-from local_databases import available, host, make, shown
-from local_region import LocalRegion, unique
+from support import further
+from support.local_databases import available, host, make, shown
+from support.local_region import LocalRegion, unique
 
 POSTMASTER = "SELECT pg_read_file('postmaster.pid')"
 STARTED = "SELECT pg_postmaster_start_time()"

@@ -12,12 +12,15 @@ from pathlib import Path
 import psutil
 import pytest
 
-import further
-from aurora_lab.course.grading.fresh_region import fresh_region
-from aurora_lab.region.outside.sweeping import sweep
-from aurora_lab.runtime import owned
+from aurora_lab.emulator.client.sweeping import sweep
+from aurora_lab.emulator.runtime import owned
+from aurora_lab.grader.fresh_region import fresh_region
+from support import further
 
-MAKES = "import tempfile; from aurora_lab.runtime import owned; print(tempfile.mkdtemp(prefix=owned.prefix('grade')))"
+MAKES = (
+    "import tempfile; from aurora_lab.emulator.runtime import owned; "
+    "print(tempfile.mkdtemp(prefix=owned.prefix('grade')))"
+)
 Start = Callable[[Path], subprocess.Popen[bytes]]
 
 

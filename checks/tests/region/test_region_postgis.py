@@ -5,15 +5,15 @@ from __future__ import annotations
 import psycopg
 import pytest
 
-from aurora_lab.runtime import postgis, rdsutils
-from aurora_lab.runtime.binaries import client_bin
-from local_region import MASTER, PASSWORD, LocalRegion, delete_cluster, unique
-from local_upgrades import NEWEST, UPGRADE_SECONDS, upgrade
-from running import ran
-from waiting import eventually
+from aurora_lab.emulator.runtime import postgis, rdsutils
+from aurora_lab.emulator.runtime.binaries import client_bin
+from support.local_region import MASTER, PASSWORD, LocalRegion, delete_cluster, unique
+from support.local_upgrades import NEWEST, UPGRADE_SECONDS, upgrade
+from support.running import ran
+from support.waiting import eventually
 
 pytestmark = [
-    pytest.mark.ci("PostGIS, which is fetched", unless="aurora_lab/runtime/postgis.py"),
+    pytest.mark.ci("PostGIS, which is fetched", unless="aurora_lab/emulator/runtime/postgis.py"),
     pytest.mark.timeout(900),
 ]
 PLACES = """

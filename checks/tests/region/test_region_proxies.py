@@ -7,12 +7,12 @@ import threading
 import psycopg
 import pytest
 
-import further
-from aurora_lab.region.outside.client import endpoint_addresses
-from aurora_lab.region.proxies.session import pins
-from local_databases import available, make
-from local_proxies import NETWORK, proxy_before, server_of
-from local_region import MASTER, PASSWORD, LocalRegion, eventually, refused, unique
+from aurora_lab.emulator.client.client import endpoint_addresses
+from aurora_lab.emulator.controlplane.proxies.session import pins
+from support import further
+from support.local_databases import available, make
+from support.local_proxies import NETWORK, proxy_before, server_of
+from support.local_region import MASTER, PASSWORD, LocalRegion, eventually, refused, unique
 
 
 @pytest.mark.parametrize(

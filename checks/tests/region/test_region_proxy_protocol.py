@@ -10,11 +10,11 @@ import psycopg
 import pytest
 from psycopg import pq
 
-import further
-from aurora_lab.region.protocol.login import SSL_REQUEST, log_in
-from aurora_lab.region.protocol.messages import Channel
-from local_proxies import server_of
-from local_region import MASTER, PASSWORD, LocalRegion, eventually
+from aurora_lab.emulator.controlplane.pgwire.login import SSL_REQUEST, log_in
+from aurora_lab.emulator.controlplane.pgwire.messages import Channel
+from support import further
+from support.local_proxies import server_of
+from support.local_region import MASTER, PASSWORD, LocalRegion, eventually
 
 BIG = 60
 """Megabytes of an answer: more than all buffers on the way hold."""

@@ -10,9 +10,9 @@ from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 from psycopg.pq import TransactionStatus
 
-import further
-from local_proxies import server_of
-from local_region import LocalRegion, unique
+from support import further
+from support.local_proxies import server_of
+from support.local_region import LocalRegion, unique
 
 FREE = (
     "select 6 * 7",

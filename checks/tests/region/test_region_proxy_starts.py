@@ -12,15 +12,15 @@ from typing import Any
 import psycopg
 import pytest
 
-import further
-from aurora_lab.endpoints.addresses import address_of
-from aurora_lab.region.outside import client
-from aurora_lab.region.protocol.login import SSL_REQUEST, log_in
-from aurora_lab.region.protocol.messages import Channel, RefusedError, fields
-from local_proxies import NETWORK, proxy_before
-from local_region import MASTER, PASSWORD, LocalRegion, eventually, local_region, unique
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.pgwire.login import SSL_REQUEST, log_in
+from aurora_lab.emulator.controlplane.pgwire.messages import Channel, RefusedError, fields
+from aurora_lab.emulator.endpoints.addresses import address_of
+from support import further
+from support.local_proxies import NETWORK, proxy_before
+from support.local_region import MASTER, PASSWORD, LocalRegion, eventually, local_region, unique
 
-pytestmark = further.slow("aurora_lab/region/proxies/")
+pytestmark = further.slow("aurora_lab/emulator/controlplane/proxies/")
 
 
 @contextmanager

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from local_databases import available, host, make, replicate, shown
-from local_region import LocalRegion, eventually, unique
+from support.local_databases import available, host, make, replicate, shown
+from support.local_region import LocalRegion, eventually, unique
 
 pytestmark = pytest.mark.ci("long scenes")
 

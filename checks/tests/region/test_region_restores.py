@@ -11,15 +11,9 @@ from typing import Any
 import psutil
 import pytest
 
-from aurora_lab.region.outside import client
-from aurora_lab.runtime import processes
-from local_region import (
-    MASTER,
-    LocalRegion,
-    eventually,
-    on_each_runtime,
-    unique,
-)
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.runtime import processes
+from support.local_region import MASTER, LocalRegion, eventually, on_each_runtime, unique
 
 
 @on_each_runtime

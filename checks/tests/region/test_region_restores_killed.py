@@ -11,8 +11,8 @@ import pytest
 from botocore.exceptions import BotoCoreError, ClientError
 from botocore.parsers import ResponseParserError
 
-from chance import seeded
-from local_region import LocalRegion, delete_cluster, eventually, local_region, unique
+from support.chance import seeded
+from support.local_region import LocalRegion, delete_cluster, eventually, local_region, unique
 
 MOMENTS = int(os.environ.get("AURORA_LAB_KILLS", "12")) // 4
 """How many moments are tried."""

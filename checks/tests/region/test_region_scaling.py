@@ -9,7 +9,7 @@ from typing import Any
 import psycopg
 import pytest
 
-from local_region import LocalRegion, eventually, local_region
+from support.local_region import LocalRegion, eventually, local_region
 
 LAB_CLOCK = 120.0
 """Quicker than one sample a second allows: a minute of the alarms takes a second."""

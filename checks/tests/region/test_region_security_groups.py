@@ -8,9 +8,9 @@ import psycopg
 import pytest
 
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.region.outside import client
-from aurora_lab.region.security_groups.rules import PROGRAMS, why_closed
-from local_region import LocalRegion, eventually, unique
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.security_groups.rules import PROGRAMS, why_closed
+from support.local_region import LocalRegion, eventually, unique
 
 
 def rule(**named: Any) -> dict[str, Any]:

@@ -12,9 +12,9 @@ from typing import Any
 import psycopg
 import pytest
 
-from aurora_lab.region.server_logs import files as log_files
-from aurora_lab.region.server_logs.actions import MOST_BYTES
-from aurora_lab.region.server_logs.files import (
+from aurora_lab.emulator.controlplane.server_logs import files as log_files
+from aurora_lab.emulator.controlplane.server_logs.actions import MOST_BYTES
+from aurora_lab.emulator.controlplane.server_logs.files import (
     BLOCK,
     COLUMNS,
     HEAD,
@@ -23,7 +23,7 @@ from aurora_lab.region.server_logs.files import (
     hourly,
     last_lines,
 )
-from local_region import LocalRegion, eventually, refused
+from support.local_region import LocalRegion, eventually, refused
 
 LOG = b"""\
 2026-12-21 10:59:59 UTC::@:[12]:LOG:  starting

@@ -13,9 +13,9 @@ import psycopg
 import pytest
 
 import docker
-import further
-from aurora_lab.region.outside import client
-from local_region import QUICK, LocalRegion, eventually, refused, unique
+from aurora_lab.emulator.client import client
+from support import further
+from support.local_region import QUICK, LocalRegion, eventually, refused, unique
 
 SERVERLESS = "db.serverless"
 PAUSES = {"MinCapacity": 0, "MaxCapacity": 4}

@@ -7,9 +7,9 @@ import time
 import psycopg
 import pytest
 
-import further
-from aurora_lab.region.outside import client
-from local_databases import (
+from aurora_lab.emulator.client import client
+from support import further
+from support.local_databases import (
     available,
     host,
     make,
@@ -20,14 +20,8 @@ from local_databases import (
     status,
     synchronous,
 )
-from local_region import (
-    LocalRegion,
-    delete_databases,
-    eventually,
-    local_region,
-    on_each_runtime,
-)
-from referee import Referee
+from support.local_region import LocalRegion, delete_databases, eventually, local_region, on_each_runtime
+from support.referee import Referee
 
 STARTED, COMPLETED = "Multi-AZ instance failover started.", "Multi-AZ instance failover completed."
 

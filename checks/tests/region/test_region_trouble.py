@@ -14,18 +14,18 @@ from io import StringIO
 import pytest
 from rich.console import Console
 
-import further
 from aurora_lab.cli.region.tables import show_status
 from aurora_lab.course.checker import judge
 from aurora_lab.course.exercises import Exercise, Mistake, Passed
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.region.home import Home
-from aurora_lab.region.outside import client
-from aurora_lab.region.outside.client import RegionError
-from aurora_lab.view import words
-from local_dsql import DsqlCluster
-from local_region import LocalRegion, eventually, local_region, short_folder
-from server_place import small_disk
+from aurora_lab.course.views import words
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.client.client import RegionError
+from aurora_lab.emulator.controlplane.home import Home
+from support import further
+from support.local_dsql import DsqlCluster
+from support.local_region import LocalRegion, eventually, local_region, short_folder
+from support.server_place import small_disk
 
 pytestmark = pytest.mark.user
 

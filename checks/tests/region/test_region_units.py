@@ -21,18 +21,18 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from aurora_lab.cli.region.doctor import Level, check_region
-from aurora_lab.endpoints.dns import Record
-from aurora_lab.endpoints.router import PortTakenError
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane import region as core
+from aurora_lab.emulator.controlplane.home import Home, RegionInfo
+from aurora_lab.emulator.controlplane.state import region_state
+from aurora_lab.emulator.controlplane.state.clock import LabClock
+from aurora_lab.emulator.controlplane.store import StateError, Store
+from aurora_lab.emulator.endpoints.dns import Record
+from aurora_lab.emulator.endpoints.router import PortTakenError
+from aurora_lab.emulator.runtime.base import Runtime
+from aurora_lab.emulator.runtime.ports import SERVER_PORTS, NoPortError, free_server_port, is_free
 from aurora_lab.models.promotion import ATTEMPTS_BY_TIER, Candidate, promotion_order
-from aurora_lab.region import region as core
-from aurora_lab.region.home import Home, RegionInfo
-from aurora_lab.region.outside import client
-from aurora_lab.region.state import region_state
-from aurora_lab.region.state.clock import LabClock
-from aurora_lab.region.store import StateError, Store
-from aurora_lab.runtime.base import Runtime
-from aurora_lab.runtime.ports import SERVER_PORTS, NoPortError, free_server_port, is_free
-from local_region import short_folder
+from support.local_region import short_folder
 
 CANDIDATES = st.lists(
     st.builds(
@@ -66,7 +66,7 @@ def test_what_was_committed_outlives_a_kill(tmp_path: Path) -> None:
     program = """
 import sys
 from pathlib import Path
-from aurora_lab.region.store import Store
+from aurora_lab.emulator.controlplane.store import Store
 store = Store(Path(sys.argv[1]))
 for number in range(100000):
     with store.transaction():

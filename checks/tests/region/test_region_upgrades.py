@@ -6,12 +6,12 @@ import time
 
 import pytest
 
-import further
-from aurora_lab.region.outside import client
-from aurora_lab.region.store import Store
-from aurora_lab.runtime.versions import OFFERED
-from chance import seeded
-from local_region import (
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.store import Store
+from aurora_lab.emulator.runtime.versions import OFFERED
+from support import further
+from support.chance import seeded
+from support.local_region import (
     LocalRegion,
     delete_cluster,
     eventually,
@@ -19,8 +19,8 @@ from local_region import (
     on_each_runtime,
     refused,
 )
-from local_upgrades import NEWEST, UPGRADE_SECONDS, upgrade
-from referee import Referee
+from support.local_upgrades import NEWEST, UPGRADE_SECONDS, upgrade
+from support.referee import Referee
 
 pytestmark = pytest.mark.user
 
@@ -135,7 +135,9 @@ def test_a_minor_upgrade_changes_the_programs_only(region: LocalRegion) -> None:
     assert region.messages(name)[-1] == "Database cluster engine version has been upgraded."
 
 
-@further.slow("aurora_lab/region/clusters/upgrades.py", "aurora_lab/cluster/upgrading.py")
+@further.slow(
+    "aurora_lab/emulator/controlplane/clusters/upgrades.py", "aurora_lab/emulator/dataplane/upgrading.py"
+)
 def test_what_cannot_be_upgraded_stays_as_it_is_and_says_why(region: LocalRegion) -> None:
     old = region.parameter_group(17, rds__logical_replication="1")
     name = region.cluster(1, EngineVersion="17", DBClusterParameterGroupName=old)

@@ -8,9 +8,9 @@ from datetime import datetime
 import psycopg
 import pytest
 
-import further
-from aurora_lab.region.outside import client
-from local_region import LocalRegion, eventually, on_each_runtime
+from aurora_lab.emulator.client import client
+from support import further
+from support.local_region import LocalRegion, eventually, on_each_runtime
 
 
 def fault(region: LocalRegion, kind: str, name: str, action: str, **more: str) -> None:

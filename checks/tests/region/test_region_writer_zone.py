@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 from botocore.exceptions import ClientError
 
-import further
-from aurora_lab.region.outside import client
-from local_databases import out, rows, writes
-from local_region import LocalRegion, eventually
+from aurora_lab.emulator.client import client
+from support import further
+from support.local_databases import out, rows, writes
+from support.local_region import LocalRegion, eventually
 
 
 def zone(region: LocalRegion, letter: str, action: str) -> None:

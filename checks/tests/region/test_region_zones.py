@@ -5,9 +5,20 @@ from __future__ import annotations
 import psycopg
 import pytest
 
-import further
-from local_databases import available, host, make, out, replicate, rows, shown, status, synchronous, writes
-from local_region import LocalRegion, eventually, on_each_runtime, unique
+from support import further
+from support.local_databases import (
+    available,
+    host,
+    make,
+    out,
+    replicate,
+    rows,
+    shown,
+    status,
+    synchronous,
+    writes,
+)
+from support.local_region import LocalRegion, eventually, on_each_runtime, unique
 
 
 @on_each_runtime

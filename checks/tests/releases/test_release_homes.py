@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-import release_homes
-from release_homes import FILL, cache_path, packed_home, why_no_commit
-from running import ran
+from support import release_homes
+from support.release_homes import FILL, cache_path, packed_home, why_no_commit
+from support.running import ran
 
 
 @pytest.mark.skipif(shutil.which("git") is None, reason="git is not installed")

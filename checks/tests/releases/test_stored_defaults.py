@@ -10,13 +10,13 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.cluster.mysql.template import options
-from aurora_lab.region.home import Home
-from aurora_lab.region.outside.notices import take_notices
-from aurora_lab.region.parameters import aurora
-from aurora_lab.region.strict_mode import STRICT
-from aurora_lab.runtime.mysql.versions import SERVERS
-from paper import LOGIN, paper_region
+from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.emulator.controlplane.notices import take_notices
+from aurora_lab.emulator.controlplane.parameters import aurora
+from aurora_lab.emulator.controlplane.strict_mode import STRICT
+from aurora_lab.emulator.dataplane.mysql.template import options
+from aurora_lab.emulator.runtime.mysql.versions import SERVERS
+from support.paper import LOGIN, paper_region
 
 VERSION_3, EARLIER, VERSION_84 = "8.0.mysql_aurora.3.05.2", "8.4.mysql_aurora.8.4.2", "8.4.mysql_aurora.8.4.7"
 MYSQL = {

@@ -10,13 +10,13 @@ import botocore.configloader
 import psycopg
 import pytest
 
-from aurora_lab.region.home import DUMMY_KEY
-from aurora_lab.region.outside.launchers import AWS_CLI_PLUGIN, lead_aws_cli
-from aurora_lab.runtime.binaries import VARIABLE
-from aurora_lab.runtime.versions import binaries_of
-from local_region import LocalRegion, eventually
-from released import RELEASES, home_marks, opened
-from running import ran
+from aurora_lab.emulator.client.launchers import AWS_CLI_PLUGIN, lead_aws_cli
+from aurora_lab.emulator.controlplane.home import DUMMY_KEY
+from aurora_lab.emulator.runtime.binaries import VARIABLE
+from aurora_lab.emulator.runtime.versions import binaries_of
+from support.local_region import LocalRegion, eventually
+from support.released import RELEASES, home_marks, opened
+from support.running import ran
 
 pytestmark = home_marks()
 

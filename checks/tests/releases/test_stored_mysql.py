@@ -13,10 +13,10 @@ import pymysql
 import pytest
 
 from aurora_lab.course.progress import KNOWN, PASSED, SLIPPED, Progress
-from aurora_lab.region.outside.client import endpoint_addresses
-from local_region import LocalRegion, eventually, unique
-from mysql_cluster import mysql_runtime
-from released import home_marks, opened, releases_with
+from aurora_lab.emulator.client.client import endpoint_addresses
+from support.local_region import LocalRegion, eventually, unique
+from support.mysql_cluster import mysql_runtime
+from support.released import home_marks, opened, releases_with
 
 pytestmark = home_marks()
 COUNT = "SELECT COUNT(*) FROM item"

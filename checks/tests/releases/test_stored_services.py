@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from local_region import DEADLINE, LocalRegion, eventually
-from released import home_marks, opened, releases_with
+from support.local_region import DEADLINE, LocalRegion, eventually
+from support.released import home_marks, opened, releases_with
 
 pytestmark = home_marks()
 WITHOUT_STORED_SECRETS = ("e6aeac2", "361d4cf6")

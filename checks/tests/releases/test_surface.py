@@ -11,9 +11,9 @@ from typing import Any
 
 import pytest
 
-from breaks import breaks
-from released import RELEASES
-from running import ran
+from support.breaks import breaks
+from support.released import RELEASES
+from support.running import ran
 
 HERE = Path(__file__).parent
 Change = Callable[[dict[str, Any]], object]

@@ -13,11 +13,12 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.course.surroundings import IN_USE, enter_region
-from aurora_lab.region.outside import client, release
-from aurora_lab.region.outside.client import Age
-from aurora_lab.region.store import Store
-from local_region import LocalRegion, eventually, local_region
-from running import ran
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.client.client import Age
+from aurora_lab.emulator.controlplane import release
+from aurora_lab.emulator.controlplane.store import Store
+from support.local_region import LocalRegion, eventually, local_region
+from support.running import ran
 
 
 @pytest.fixture(scope="module")
@@ -85,7 +86,9 @@ def test_a_copy_is_the_same_release_and_a_change_is_another(tmp_path: Path) -> N
     shutil.copytree(package, copy, ignore=shutil.ignore_patterns("__pycache__"))
 
     def told() -> list[str]:
-        program = "from aurora_lab.region.outside.release import code, version; print(version(), code())"
+        program = (
+            "from aurora_lab.emulator.controlplane.release import code, version; print(version(), code())"
+        )
         done = ran(
             [sys.executable, "-c", program],
             env={**os.environ, "PYTHONPATH": str(tmp_path)},

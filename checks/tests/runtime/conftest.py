@@ -8,11 +8,11 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from lab_servers import CONFIGURATION, INITDB, LEARNERS, TRUST, Lab, Standing
 
-from aurora_lab.runtime.base import Runtime
-from aurora_lab.runtime.embedded import EmbeddedRuntime
-from server_place import server_place
+from aurora_lab.emulator.runtime.base import Runtime
+from aurora_lab.emulator.runtime.embedded import EmbeddedRuntime
+from support.lab_servers import CONFIGURATION, INITDB, LEARNERS, TRUST, Lab, Standing
+from support.server_place import server_place
 
 
 @pytest.fixture(scope="session")

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.runtime import bell
-from aurora_lab.runtime.bell import Bell
+from aurora_lab.emulator.runtime import bell
+from aurora_lab.emulator.runtime.bell import Bell
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux has inotify")

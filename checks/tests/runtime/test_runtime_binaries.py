@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.runtime import binaries, building
-from aurora_lab.runtime.base import RuntimeUnavailableError
-from aurora_lab.runtime.binaries import Binaries, client_bin, find_binaries
-from running import ran
+from aurora_lab.emulator.runtime import binaries, building
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.binaries import Binaries, client_bin, find_binaries
+from support.running import ran
 
 
 def pretend(folder: Path, script: str) -> Path:

@@ -16,8 +16,8 @@ from threading import Thread
 
 import pytest
 
-from aurora_lab.runtime import building, conda_forge, postgis
-from aurora_lab.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime import building, conda_forge, postgis
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 
 GLIBC = (2, 17)
 """As CentOS 7 has it; every system that is kept has a later one."""
@@ -73,7 +73,7 @@ def test_a_copy_of_the_folder_is_complete(tmp_path: Path) -> None:
     assert (tree / "share/zoneinfo/Asia/Kathmandu").is_file()
 
 
-@pytest.mark.ci("PostgreSQL 17.11, which conda-forge doesn't have", unless="aurora_lab/runtime/")
+@pytest.mark.ci("PostgreSQL 17.11, which conda-forge doesn't have", unless="aurora_lab/emulator/runtime/")
 @pytest.mark.usefixtures("place")
 def test_a_version_of_pypi_has_the_libraries_and_extensions_of_conda_forge() -> None:
     tree = building.build("17.11")
@@ -82,7 +82,7 @@ def test_a_version_of_pypi_has_the_libraries_and_extensions_of_conda_forge() -> 
     assert (tree / "lib/libxml2.so.2").is_file()
 
 
-@pytest.mark.ci("PostgreSQL without conda-forge", unless="aurora_lab/runtime/")
+@pytest.mark.ci("PostgreSQL without conda-forge", unless="aurora_lab/emulator/runtime/")
 def test_pypi_stands_in_for_conda_forge(monkeypatch: pytest.MonkeyPatch, place: Path) -> None:
     monkeypatch.setenv("CONDA_CHANNEL_ALIAS", "http://127.0.0.1:9/")
     tree = building.build("18.6")
@@ -93,7 +93,7 @@ def test_pypi_stands_in_for_conda_forge(monkeypatch: pytest.MonkeyPatch, place: 
     assert made(place) == [tree.name]
 
 
-@pytest.mark.ci("PostgreSQL by a proxy", unless="aurora_lab/runtime/")
+@pytest.mark.ci("PostgreSQL by a proxy", unless="aurora_lab/emulator/runtime/")
 def test_the_proxy_of_pixis_configuration_is_asked(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     for name in ("http_proxy", "https_proxy", "all_proxy", "no_proxy"):
         monkeypatch.delenv(name, raising=False)

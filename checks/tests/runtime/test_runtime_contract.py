@@ -14,23 +14,23 @@ from pathlib import Path
 import psutil
 import psycopg
 import pytest
-from lab_servers import INITDB, LEARNERS, Lab, Standing, ask, connect
 
 import docker
-from aurora_lab.runtime import processes
-from aurora_lab.runtime.base import ServerSpec, ServerStartError
-from aurora_lab.runtime.containers import ContainerServer
-from aurora_lab.runtime.ports import free_server_port
-from local_region import eventually
-from running import ran
+from aurora_lab.emulator.runtime import processes
+from aurora_lab.emulator.runtime.base import ServerSpec, ServerStartError
+from aurora_lab.emulator.runtime.containers import ContainerServer
+from aurora_lab.emulator.runtime.ports import free_server_port
+from support.lab_servers import INITDB, LEARNERS, Lab, Standing, ask, connect
+from support.local_region import eventually
+from support.running import ran
 
 pytestmark = pytest.mark.user
 
 FIND_AND_STOP = """
 import json, sys
 from pathlib import Path
-from aurora_lab.runtime.base import ServerSpec
-from aurora_lab.runtime.select import choose
+from aurora_lab.emulator.runtime.base import ServerSpec
+from aurora_lab.emulator.runtime.select import choose
 
 name, home, spec = sys.argv[1], Path(sys.argv[2]), json.loads(sys.argv[3])
 runtime, _ = choose(name, home)

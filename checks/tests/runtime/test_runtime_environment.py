@@ -7,10 +7,16 @@ from pathlib import Path
 import psycopg.pq
 from botocore.configprovider import BOTOCORE_DEFAUT_SESSION_VARIABLES
 
-from aurora_lab.region.home import Home
-from aurora_lab.region.outside.environment import NO_REGION, STAY
-from aurora_lab.runtime import environment
-from aurora_lab.runtime.environment import Audience, internal, is_dropped, isolated, notebook_settings
+from aurora_lab.emulator.client.environment import NO_REGION, STAY
+from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.emulator.runtime import environment
+from aurora_lab.emulator.runtime.environment import (
+    Audience,
+    internal,
+    is_dropped,
+    isolated,
+    notebook_settings,
+)
 
 HARMLESS = {
     "PGPASSWORD": "each lesson sets its own, and a script may have set it before it imports the lab",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from aurora_lab.runtime import binaries, postgis, rdsutils
+from aurora_lab.emulator.runtime import binaries, postgis, rdsutils
 
 
 def a_postgresql(tree: Path, *controls: str) -> Path:

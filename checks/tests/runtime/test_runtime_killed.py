@@ -9,11 +9,11 @@ from pathlib import Path
 
 import psutil
 import pytest
-from lab_servers import Lab
 
-from aurora_lab.runtime import processes
-from aurora_lab.runtime.base import Runtime
-from aurora_lab.runtime.files import ServerUser
+from aurora_lab.emulator.runtime import processes
+from aurora_lab.emulator.runtime.base import Runtime
+from aurora_lab.emulator.runtime.files import ServerUser
+from support.lab_servers import Lab
 
 pytestmark = pytest.mark.user
 

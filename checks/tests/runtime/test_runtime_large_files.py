@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.runtime import files
-from aurora_lab.runtime.base import ToolError
-from aurora_lab.runtime.files import ServerFiles, ServerUser
-from waiting import eventually
+from aurora_lab.emulator.runtime import files
+from aurora_lab.emulator.runtime.base import ToolError
+from aurora_lab.emulator.runtime.files import ServerFiles, ServerUser
+from support.waiting import eventually
 
 
 def test_nobody_waits_for_the_blocks_of_a_large_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.runtime import locales
-from running import ran
+from aurora_lab.emulator.runtime import locales
+from support.running import ran
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only glibc reads LOCPATH")
 _SORT = """

@@ -7,12 +7,12 @@ from typing import cast
 
 import pytest
 
-from aurora_lab.region.api.errors import AwsError
-from aurora_lab.region.engines.mysql import AuroraMySql
-from aurora_lab.region.engines.versions import Engines
-from aurora_lab.runtime.base import RuntimeUnavailableError
-from aurora_lab.runtime.mysql import binaries
-from aurora_lab.runtime.mysql.versions import DEFAULT, SERVERS
+from aurora_lab.emulator.controlplane.api.errors import AwsError
+from aurora_lab.emulator.controlplane.engines.mysql import AuroraMySql
+from aurora_lab.emulator.controlplane.engines.versions import Engines
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.mysql import binaries
+from aurora_lab.emulator.runtime.mysql.versions import DEFAULT, SERVERS
 
 OLDER, *_ = SERVERS
 NO_POSTGRESQL = cast(Engines, None)

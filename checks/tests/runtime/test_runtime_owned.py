@@ -13,14 +13,14 @@ from pathlib import Path
 import psutil
 import pytest
 
-from aurora_lab.runtime import owned, processes
-from aurora_lab.runtime.processes import alive
-from waiting import eventually
+from aurora_lab.emulator.runtime import owned, processes
+from aurora_lab.emulator.runtime.processes import alive
+from support.waiting import eventually
 
 MAKES = """
 import sys, tempfile
 from pathlib import Path
-from aurora_lab.runtime import owned
+from aurora_lab.emulator.runtime import owned
 
 print(tempfile.mkdtemp(prefix=owned.prefix("grade")), flush=True)
 making = owned.unfinished(Path(tempfile.gettempdir(), "mysql-8.4"))

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.runtime import patience
-from aurora_lab.runtime.patience import Patience, crowd, until, wait_until
-from own_clock import Clock
+from aurora_lab.emulator.runtime import patience
+from aurora_lab.emulator.runtime.patience import Patience, crowd, until, wait_until
+from support.own_clock import Clock
 
 
 @pytest.fixture

@@ -11,8 +11,8 @@ from contextlib import contextmanager
 
 import pytest
 
-from aurora_lab.runtime import probe
-from aurora_lab.runtime.ports import free_server_port
+from aurora_lab.emulator.runtime import probe
+from aurora_lab.emulator.runtime.ports import free_server_port
 
 
 @contextmanager

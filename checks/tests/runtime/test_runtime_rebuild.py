@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from aurora_lab.runtime import locales, rebuild
+from aurora_lab.emulator.runtime import locales, rebuild
 
 ABSOLUTE_PATH = re.compile(rb"(?<=\0)(?!/proc/self/)(?:-I)?(?:/[\w.+-]{2,}){2,}")
 SOURCE_FILE = re.compile(rb"[\w./+-]*/[\w.+-]+\.[cho](?=\0)")
@@ -44,7 +44,7 @@ def test_check_fails_on_one_changed_byte_and_writes_nothing(monkeypatch: pytest.
     assert first.read_bytes() == stored[first]
 
 
-@pytest.mark.ci("the locale archive's source", unless="aurora_lab/runtime/locales/")
+@pytest.mark.ci("the locale archive's source", unless="aurora_lab/emulator/runtime/locales/")
 def test_locale_archive_is_made_from_the_source_that_it_names(tmp_path: Path) -> None:
     try:
         version = subprocess.run(

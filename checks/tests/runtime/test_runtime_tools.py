@@ -11,18 +11,18 @@ import time
 from pathlib import Path
 
 import pytest
-from lab_servers import USER, Lab, Standing, ask
 
-from aurora_lab.runtime.base import ServerStartError, ToolError
-from aurora_lab.runtime.files import ServerFiles
-from local_region import eventually
+from aurora_lab.emulator.runtime.base import ServerStartError, ToolError
+from aurora_lab.emulator.runtime.files import ServerFiles
+from support.lab_servers import USER, Lab, Standing, ask
+from support.local_region import eventually
 
 pytestmark = pytest.mark.user
 
 SLOW_TOOL = """
 import sys
 from pathlib import Path
-from aurora_lab.runtime.select import choose
+from aurora_lab.emulator.runtime.select import choose
 
 runtime, _ = choose(sys.argv[1], Path(sys.argv[2]))
 runtime.tool(Path(sys.argv[3]), *sys.argv[4:])

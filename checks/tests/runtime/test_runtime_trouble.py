@@ -13,18 +13,18 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from lab_servers import USER, Lab, ask
 from testcontainers.core.config import testcontainers_config
 from testcontainers.core.container import DockerContainer
 
 import docker
-from aurora_lab.runtime import engine, image, processes
-from aurora_lab.runtime import select as selection
-from aurora_lab.runtime.base import RuntimeUnavailableError, ServerSpec, ServerStartError, ToolError
-from aurora_lab.runtime.containers import ContainerRuntime, ContainerServer
-from aurora_lab.runtime.embedded import EmbeddedRuntime
-from aurora_lab.runtime.select import choose
-from server_place import fill, small_disk
+from aurora_lab.emulator.runtime import engine, image, processes
+from aurora_lab.emulator.runtime import select as selection
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerSpec, ServerStartError, ToolError
+from aurora_lab.emulator.runtime.containers import ContainerRuntime, ContainerServer
+from aurora_lab.emulator.runtime.embedded import EmbeddedRuntime
+from aurora_lab.emulator.runtime.select import choose
+from support.lab_servers import USER, Lab, ask
+from support.server_place import fill, small_disk
 
 pytestmark = pytest.mark.user
 

@@ -8,8 +8,8 @@ import sys
 import psutil
 import pytest
 
-from aurora_lab.runtime import processes
-from local_region import eventually
+from aurora_lab.emulator.runtime import processes
+from support.local_region import eventually
 
 WORK = """
 import sys

@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.runtime import building, embedded
-from aurora_lab.runtime.embedded import EmbeddedRuntime
-from aurora_lab.runtime.files import ServerUser
+from aurora_lab.emulator.runtime import building, embedded
+from aurora_lab.emulator.runtime.embedded import EmbeddedRuntime
+from aurora_lab.emulator.runtime.files import ServerUser
 
 NAMELESS = 54321
 

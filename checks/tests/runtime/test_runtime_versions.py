@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.runtime import binaries, building, versions
-from aurora_lab.runtime.base import RuntimeUnavailableError
-from aurora_lab.runtime.binaries import Binaries, find_binaries
-from aurora_lab.runtime.versions import OFFERED, binaries_of, number, offered
+from aurora_lab.emulator.runtime import binaries, building, versions
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.binaries import Binaries, find_binaries
+from aurora_lab.emulator.runtime.versions import OFFERED, binaries_of, number, offered
 
 Have = Callable[..., None]
 

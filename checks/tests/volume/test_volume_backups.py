@@ -6,10 +6,10 @@ import os
 import random
 
 import pytest
-from mutants import mutant_arena
 
 from aurora_lab.cli.torture.command import ARENAS, Play
 from aurora_lab.cli.torture.region import arena
+from support.mutants import mutant_arena
 
 pytestmark = [pytest.mark.ci("servers and regions killed at random moments"), pytest.mark.timeout(900)]
 

@@ -8,13 +8,13 @@ from collections.abc import Iterator
 
 import pytest
 from click.testing import CliRunner
-from mutants import MUTANTS, mutant_arena
 
 from aurora_lab.cli.torture import command as torture
 from aurora_lab.cli.torture import nemesis
 from aurora_lab.cli.torture.clients import Clients
 from aurora_lab.cli.torture.command import Play, Verdict, rows_of
 from aurora_lab.cli.torture.region import Arena, arena
+from support.mutants import MUTANTS, mutant_arena
 
 FAULTS = int(os.environ.get("AURORA_LAB_FAULTS", "8"))
 """Faults in a usual run; by hand AURORA_LAB_FAULTS=1000, with AURORA_LAB_SEED to play one again. Or the command:

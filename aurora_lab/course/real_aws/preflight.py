@@ -1,0 +1,93 @@
+"""What has to be true of an account before a lesson creates anything in it: a default VPC, and permissions."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Callable, Collection
+from dataclasses import dataclass
+from typing import Any
+
+from botocore.exceptions import ClientError
+
+from aurora_lab.course.real_aws.permissions import Access
+from aurora_lab.course.real_aws.session import DENIED
+
+MIN_ZONES = 2
+"""Availability Zones that a DB subnet group has to cover (FACTS 8.47)."""
+
+
+@dataclass(frozen=True, slots=True)
+class Findings:
+    errors: tuple[str, ...] = ()
+    """Why the cells would fail, each with its remedy."""
+    warnings: tuple[str, ...] = ()
+    """What could not be checked."""
+
+    def __add__(self, other: Findings) -> Findings:
+        return Findings((*self.errors, *other.errors), (*self.warnings, *other.warnings))
+
+
+def check_network(client: Callable[[str], Any], region: str, profile: str | None) -> Findings:
+    """The cells name no DB subnet group, so RDS uses the default VPC. Raises ClientError, BotoCoreError."""
+    options = shlex.join([*(["--profile", profile] if profile else []), "--region", region])
+    try:
+        problem = _network_problem(client, region, options)
+    except ClientError as error:
+        if error.response["Error"]["Code"] not in DENIED:
+            raise
+        return Findings(
+            warnings=(
+                f"Not checked: whether the default VPC of {region} can be used, since you may not call "
+                f"{error.operation_name}.",
+            )
+        )
+    return Findings(errors=(problem,) if problem else ())
+
+
+def _network_problem(client: Callable[[str], Any], region: str, options: str) -> str:
+    # In a shell of the lab, `aws` would send these commands to the lab.
+    where = "in a shell of your own"
+    ec2 = client("ec2")
+    vpcs = ec2.describe_vpcs(Filters=[{"Name": "is-default", "Values": ["true"]}])["Vpcs"]
+    if not vpcs:
+        return (
+            f"This account has no default VPC in {region}, and the cells need one [8.47]: take another Region, "
+            f"or create it with `aws ec2 create-default-vpc {options}`, {where}."
+        )
+    vpc = vpcs[0]["VpcId"]
+    subnets = ec2.describe_subnets(Filters=[{"Name": "vpc-id", "Values": [vpc]}])["Subnets"]
+    zones = {subnet["AvailabilityZone"] for subnet in subnets if subnet.get("DefaultForAz")}
+    if len(zones) < MIN_ZONES:
+        return (
+            f"The default VPC of {region} has default subnets in {len(zones)} of the {MIN_ZONES} Availability Zones "
+            f"that RDS needs [8.47]: add them with `aws ec2 create-default-subnet --availability-zone ZONE "
+            f"{options}`, {where}."
+        )
+    try:
+        groups = client("rds").describe_db_subnet_groups(DBSubnetGroupName="default")["DBSubnetGroups"]
+    except ClientError as error:
+        if error.response["Error"]["Code"] != "DBSubnetGroupNotFoundFault":
+            raise
+        return ""  # RDS creates it with the first database.
+    if stale := [group["VpcId"] for group in groups if group["VpcId"] != vpc]:
+        return (
+            f"The DB subnet group `default` of {region} belongs to {stale[0]}, which is not the default VPC any more "
+            f"[8.47]: take another Region, or delete the group with `aws rds delete-db-subnet-group "
+            f"--db-subnet-group-name default {options}`, {where}."
+        )
+    return ""
+
+
+def permission_findings(access: Access, actions: Collection[str], subject: str) -> Findings:
+    """`subject` is who needs the `actions`: "Lesson 14"."""
+    denied = ", ".join(action for action in actions if action in access.denied)
+    unverified = ", ".join(action for action in actions if action in access.unverified)
+    error = (
+        f"{subject} needs permissions that you lack: {denied}. Ask the account's administrator for them, or name "
+        "another profile."
+    )
+    warning = (
+        f"Not checked: whether you may call {unverified}. {subject} needs them, but IAM's policy simulator "
+        "(iam:SimulatePrincipalPolicy) doesn't tell."
+    )
+    return Findings((error,) if denied else (), (warning,) if unverified else ())

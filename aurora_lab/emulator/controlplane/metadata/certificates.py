@@ -1,0 +1,109 @@
+"""The certificate authorities of RDS, by name.
+
+Names and validity are AWS's, so that commands with such a name work here, too. The certificates of this
+region's servers are signed by the region's own authority, whose bundle clients verify against. So no
+thumbprint is given: AWS's would not match that bundle.
+"""
+
+from __future__ import annotations
+
+import re
+import ssl
+from datetime import UTC, datetime
+from functools import lru_cache
+from pathlib import Path
+from typing import Final
+
+from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.resources.documents import REGION
+from aurora_lab.emulator.controlplane.state.common import Filters, bad_combination, no_filters
+from aurora_lab.emulator.controlplane.state.part import Actions
+from aurora_lab.emulator.controlplane.store import Document
+
+DEFAULT_AUTHORITY = "rds-ca-rsa2048-g1"
+"""Since 2024-01-26 (FACTS 3.23)."""
+# FACTS 3.23; validity: the AWS CLI's documented output of describe-certificates.
+AUTHORITIES: Final = (
+    ("rds-ca-ecc384-g1", "2021-05-24T22:06:59Z", "2121-05-24T23:06:59Z"),
+    ("rds-ca-rsa2048-g1", "2021-05-24T21:59:00Z", "2061-05-24T22:59:00Z"),
+    ("rds-ca-rsa4096-g1", "2021-05-24T22:03:20Z", "2121-05-24T23:03:20Z"),
+)
+AUTHORITY_NAMES: Final = tuple(name for name, _, _ in AUTHORITIES)
+# X.509's Validity in DER (RFC 5280, 4.1.2.5): a sequence of two times, with two digits for years before 2050.
+VALIDITY: Final = re.compile(
+    rb"\x30.[\x17\x18].\d{12,14}Z(?:\x17\x0d(?P<short>\d{12})|\x18\x0f(?P<long>\d{14}))Z", re.DOTALL
+)
+
+
+def valid_till(certificate: Path) -> str:
+    """When the server certificate in a PEM file expires. Raises OSError, ValueError."""
+    return _valid_till(certificate, certificate.stat().st_mtime_ns)
+
+
+@lru_cache(maxsize=32)
+def _valid_till(certificate: Path, _modified: int) -> str:
+    # Not with `cryptography`: importing it would add 10 MB to every region that describes an instance.
+    validity = VALIDITY.search(ssl.PEM_cert_to_DER_cert(certificate.read_text(encoding="ascii")))
+    if validity is None:
+        raise ValueError(f"{certificate} is no X.509 certificate")
+    digits = validity["long"] or b"20" + validity["short"]
+    return f"{datetime.strptime(digits.decode(), '%Y%m%d%H%M%S').replace(tzinfo=UTC):%Y-%m-%dT%H:%M:%SZ}"
+
+
+class CertificateActions(Actions):
+    def describe_certificates(
+        self, *, CertificateIdentifier: str | None = None, Filters: Filters | None = None
+    ) -> Document:
+        """All authorities, or the one that is named (in any case). Raises CertificateNotFound."""
+        no_filters(Filters)
+        default, _overridden = self._default()
+        return {
+            "DefaultCertificateForNewLaunches": default,
+            "Certificates": [
+                self._certificate(name)
+                for name in AUTHORITY_NAMES
+                if CertificateIdentifier is None or name == _known(CertificateIdentifier)
+            ],
+        }
+
+    def modify_certificates(
+        self, *, CertificateIdentifier: str | None = None, RemoveCustomerOverride: bool | None = None
+    ) -> Document:
+        """Set or reset new instances' authority. Raises CertificateNotFound, InvalidParameterCombination."""
+        if (CertificateIdentifier is None) == (not RemoveCustomerOverride):
+            raise bad_combination(
+                "Either CertificateIdentifier or RemoveCustomerOverride must be specified, and not both."
+            )
+        store = self.region.store
+        if CertificateIdentifier is None:
+            store.delete(REGION, "certificate-override")
+            return {"Certificate": self._certificate(DEFAULT_AUTHORITY)}
+        name = _known(CertificateIdentifier)
+        store.put(REGION, "certificate-override", {"CertificateIdentifier": name})
+        return {"Certificate": self._certificate(name)}
+
+    def _default(self) -> tuple[str, bool]:
+        """The authority of new instances, and whether the user chose it."""
+        chosen = self.region.store.get(REGION, "certificate-override")
+        return (chosen["CertificateIdentifier"], True) if chosen else (DEFAULT_AUTHORITY, False)
+
+    def _certificate(self, name: str) -> Document:
+        _, begin, end = next(item for item in AUTHORITIES if item[0] == name)
+        default, overridden = self._default()
+        shape: Document = {
+            "CertificateIdentifier": name,
+            "CertificateType": "CA",
+            "ValidFrom": begin,
+            "ValidTill": end,
+            "CertificateArn": f"arn:aws:rds:{self.region.name}::cert:{name}",
+            "CustomerOverride": overridden and name == default,
+        }
+        if shape["CustomerOverride"]:
+            shape["CustomerOverrideValidTill"] = end
+        return shape
+
+
+def _known(name: str) -> str:
+    if name.lower() not in AUTHORITY_NAMES:
+        raise aws_error("CertificateNotFoundFault", f"Certificate not found: {name}")
+    return name.lower()

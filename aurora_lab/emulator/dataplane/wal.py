@@ -1,0 +1,128 @@
+"""Reads PostgreSQL's WAL files: which segments a replay needs, and where their records end.
+
+A segment consists of pages. Each begins with a header (`XLogPageHeaderData`) that has the page's own LSN and, if a
+record continues from the previous page, the number of its remaining bytes. A record begins with its total length.
+"""
+
+from __future__ import annotations
+
+import struct
+from collections.abc import Mapping
+from pathlib import Path
+
+from aurora_lab.emulator.dataplane import log_copies
+from aurora_lab.emulator.dataplane.log_copies import HISTORY, PARTIAL, SEGMENT_BYTES
+
+PAGE_BYTES = 8192
+_PAGE_HEADER = struct.Struct("=8xQI")
+"""`xlp_pageaddr` and `xlp_rem_len`."""
+_SHORT_HEADER_BYTES, _LONG_HEADER_BYTES = 24, 40
+_RECORD_LENGTH = struct.Struct("=I")
+
+
+def segment_name(timeline: int, lsn: int) -> str:
+    return f"{timeline:08X}{lsn >> 32:08X}{(lsn & 0xFFFFFFFF) // SEGMENT_BYTES:08X}"
+
+
+def segment_start(name: str) -> int:
+    return log_copies.start_of(name, SEGMENT_BYTES)
+
+
+def timeline_of(name: str) -> int:
+    """The timeline of a segment or a history file."""
+    return int(name[:8], 16)
+
+
+def format_lsn(lsn: int) -> str:
+    return f"{lsn >> 32:X}/{lsn & 0xFFFFFFFF:X}"
+
+
+def timeline_starts(folder: Path, timeline: int) -> dict[int, int]:
+    """The LSN at which a timeline and each of its ancestors begin. Without a history file, it has no ancestors."""
+    try:
+        ends = log_copies.forks(folder / f"{timeline:08X}.history")
+    except FileNotFoundError:
+        return {timeline: 0}
+    ancestors = sorted(ends)
+    return dict(zip([*ancestors, timeline], [0, *(ends[each] for each in ancestors)], strict=True))
+
+
+def segment_at(starts: Mapping[int, int], lsn: int) -> str:
+    """The segment from which a replay reads an LSN. Where timelines fork, the newer one's file has both parts."""
+    number = lsn // SEGMENT_BYTES
+    return segment_name(max(each for each, start in starts.items() if start // SEGMENT_BYTES <= number), lsn)
+
+
+def segments_between(folder: Path, first: str, last: str) -> list[str]:
+    """The segments that a replay reads from `first` on, before it comes to `last`. `folder` has the history files."""
+    starts = timeline_starts(folder, timeline_of(last))
+    return [
+        segment_at(starts, lsn) for lsn in range(segment_start(first), segment_start(last), SEGMENT_BYTES)
+    ]
+
+
+def last_page(pg_wal: Path) -> tuple[int, int]:
+    """The timeline and LSN of the last page that a primary has written, by its files alone. Raises OSError.
+
+    Preallocated and recycled segments lie beyond it: their pages have other LSNs, or none.
+    """
+    histories = (file.name for file in pg_wal.iterdir() if HISTORY.fullmatch(file.name))
+    timeline = max(map(timeline_of, histories), default=1)
+    for file in reversed(log_copies.finished(pg_wal)):
+        if timeline_of(file.name) != timeline:
+            continue
+        content, start = file.read_bytes(), segment_start(file.name)
+        offset = 0
+        while offset < len(content) and _PAGE_HEADER.unpack_from(content, offset)[0] == start + offset:
+            offset += PAGE_BYTES
+        if offset:
+            return timeline, start + offset - PAGE_BYTES
+    raise FileNotFoundError(f"{pg_wal} has no WAL of timeline {timeline}")
+
+
+def last_segment(pg_wal: Path) -> str:
+    """The segment in which a primary's WAL ends. Raises OSError."""
+    return segment_name(*last_page(pg_wal))
+
+
+def keep_only_checkpoint(pg_wal: Path, redo_segment: str) -> None:
+    """Remove the segments that a cleanly stopped primary doesn't need. Its checkpoint record may span two."""
+    needed = (redo_segment, last_segment(pg_wal))
+    for segment in log_copies.finished(pg_wal):
+        if segment.name not in needed:
+            segment.unlink()
+
+
+def is_one_unfinished_record(folder: Path, timeline: int, start: int, end: int) -> bool:
+    """Whether the WAL between two LSNs is only the beginning of one record, at which a replay rightly ends.
+
+    WAL is copied while it is written, so a copy may end inside a record, even several segments after its start.
+    """
+    starts = timeline_starts(folder, timeline)
+    page = start - start % PAGE_BYTES
+    content = _read_page(folder, segment_at(starts, page), page)
+    offset = max(start - page, _header_bytes(page))
+    if page + offset >= end:
+        return True
+    (remaining,) = _RECORD_LENGTH.unpack_from(content, offset)
+    while page + PAGE_BYTES < end:
+        remaining -= PAGE_BYTES - offset
+        page += PAGE_BYTES
+        offset = _header_bytes(page)
+        if _PAGE_HEADER.unpack_from(_read_page(folder, segment_at(starts, page), page)) != (page, remaining):
+            return False
+    return bool(page + offset + remaining > end)
+
+
+def _header_bytes(page: int) -> int:
+    return _SHORT_HEADER_BYTES if page % SEGMENT_BYTES else _LONG_HEADER_BYTES
+
+
+def _read_page(folder: Path, segment: str, lsn: int) -> bytes:
+    """A page of a finished or partial segment; zeros for whatever is missing."""
+    for file in (folder / segment, folder / f"{segment}{PARTIAL}"):
+        if file.exists():
+            with file.open("rb") as opened:
+                opened.seek(lsn % SEGMENT_BYTES)
+                return opened.read(PAGE_BYTES).ljust(PAGE_BYTES, b"\0")
+    return bytes(PAGE_BYTES)

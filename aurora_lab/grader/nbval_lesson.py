@@ -1,0 +1,158 @@
+"""A lesson under `pytest --nbval` or `--nbval-lax`: each cell is a test, as always with nbval.
+
+The cells run from top to bottom in a temporary region, and a check that fails makes its cell fail. Outputs aren't
+compared unless a cell asks for it with `# NBVAL_CHECK_OUTPUT`: host names, ports and times differ in every region.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Iterator
+from contextlib import ExitStack, suppress
+from typing import Any
+
+from aurora_lab.course import light_schema  # noqa: F401 - before what imports jsonschema
+
+# isort: split
+
+import pytest
+from nbval.kernel import CURRENT_ENV_KERNEL_NAME  # type: ignore[import-untyped]
+from nbval.plugin import (  # type: ignore[import-untyped]
+    IPyNbCell,
+    IPyNbFile,
+    NbCellError,
+    find_comment_markers,
+    find_metadata_tags,
+)
+
+from aurora_lab.course import notebooks
+from aurora_lab.course.answers import lesson_of, night_of
+from aurora_lab.course.exercises import Lesson, load_lesson
+from aurora_lab.course.lab import RAISE_VARIABLE, CheckFailedError
+from aurora_lab.course.notebooks import NotebookError
+from aurora_lab.course.places import CourseError, find_places
+from aurora_lab.course.progress import LessonRecord
+from aurora_lab.course.region_view import RegionView
+from aurora_lab.emulator.client.client import RegionError
+from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
+from aurora_lab.emulator.runtime.environment import isolated, using
+from aurora_lab.grader.fresh_region import fresh_region
+from aurora_lab.grader.keys import HAS_RESULT, ITEM_PLACES
+from aurora_lab.grader.pending import Waiter
+
+ONLY_A_CHECK = re.compile(r"""\s*lab\.check\(["'](\d\d\.\d+)["']\)\s*""")
+OUTPUT_SECONDS = 60
+"""How long a cell's outputs may take after its reply. nbval's five seconds are too few on a busy machine."""
+
+
+class LessonFile(IPyNbFile):  # type: ignore[misc]
+    """nbval's collector for a notebook of the course."""
+
+    def collect(self) -> Iterator[LessonCell]:
+        try:
+            self.nb = notebooks.read(self.path)
+        except NotebookError as error:
+            raise self.CollectError(str(error)) from error
+        if night_of(self.nb) is not None:
+            raise self.CollectError(
+                f"A night on call needs its incidents, which nbval can't cause. Use: aurora-lab grade {self.path}"
+            )
+        self.nb.metadata["kernelspec"] = {
+            "name": CURRENT_ENV_KERNEL_NAME
+        }  # unless --nbval-kernel-name names one
+        self.cells: list[LessonCell] = []
+        for number, cell in enumerate(cell for cell in self.nb.cells if cell.cell_type == "code"):
+            if cell.setdefault("execution_count", None) is None:
+                cell.outputs = []  # nbval refuses the sample card below a check that hasn't run
+            options = defaultdict(
+                bool, [*find_metadata_tags(cell.metadata), *find_comment_markers(cell.source)]
+            )
+            item = LessonCell.from_parent(
+                self, name=f"Cell {number}", cell_num=number, cell=cell, options=options
+            )
+            item.stash[ITEM_PLACES], item.stash[HAS_RESULT] = number, False
+            self.cells.append(item)
+            yield item
+
+    def setup(self) -> None:
+        options = self.config.option
+        self.outcomes: list[BaseException | None] = []
+        self.timed_out = False
+        self._region = ExitStack()
+        try:
+            region = self._region.enter_context(
+                fresh_region(options.grade_scale or DEFAULT_SCALE, options.grade_runtime)
+            )
+        except RegionError as error:
+            pytest.fail(f"The lesson's temporary region didn't start. {error}", pytrace=False)
+        # nbval's kernel inherits this process's environment.
+        with using({**region.environment(), RAISE_VARIABLE: "raise"}):
+            super().setup()
+        self._home, self.waiter = region.home, Waiter(RegionView.of(region.home))
+        self._prepare_region()
+
+    def teardown(self) -> None:
+        with self._region:
+            super().teardown()
+
+    def passes_after_waiting(self, exercise: str) -> bool:
+        """Whether a failed check passes once the operations that are under way have ended."""
+        if self._lesson is None or exercise not in self._lesson.exercises:
+            return False
+        evidence = LessonRecord(self._home, self._lesson.id).entry(exercise).get("evidence", {})
+        with isolated():
+            return self.waiter.judge(self._lesson[exercise], evidence).passed
+
+    def _prepare_region(self) -> None:
+        """Run the cell that makes what the lesson starts from, if it has one."""
+        self._lesson: Lesson | None = None
+        with suppress(CourseError):  # the check's own cell says what is wrong
+            self._lesson = load_lesson(find_places().check_file(lesson_of(self.nb, self.path.name)))
+        if self._lesson and self._lesson.begin:
+            cell = notebooks.code(self._lesson.begin, "begin")
+            IPyNbCell.from_parent(
+                self, name="begin", cell_num=-1, cell=cell, options=defaultdict(bool)
+            ).runtest()
+
+
+class LessonCell(IPyNbCell):  # type: ignore[misc]
+    """A cell that first runs those above it, if `-k`, `--last-failed` or pytest-xdist have left them out."""
+
+    parent: LessonFile
+
+    def runtest(self) -> None:
+        outcomes = self.parent.outcomes
+        for cell in self.parent.cells[len(outcomes) : self.cell_num + 1]:
+            outcomes.append(cell.run_once())
+        if (error := outcomes[self.cell_num]) is not None:
+            raise error
+
+    def run_once(self) -> BaseException | None:
+        """Run the cell, and return why it failed or was skipped."""
+        error = self._attempt()
+        # A learner pauses between cells, and runs a check again. Without that, an answer would need a waiter.
+        if check := ONLY_A_CHECK.fullmatch(self.cell.source):
+            if error and self.parent.passes_after_waiting(check[1]):
+                error = self._attempt()
+            self.parent.waiter.wait_until_idle()
+        return error
+
+    def _attempt(self) -> BaseException | None:
+        self.output_timeout = OUTPUT_SECONDS
+        try:
+            super().runtest()
+        except (Exception, pytest.skip.Exception) as error:
+            return error
+        return None
+
+    def repr_failure(self, excinfo: pytest.ExceptionInfo[BaseException], style: Any = None) -> Any:  # noqa: ARG002
+        """For a check, only its card, whose first line pytest repeats in its summary."""
+        errors = [
+            output for output in self.test_outputs or () if output.get("ename") == CheckFailedError.__name__
+        ]
+        if isinstance(excinfo.value, NbCellError) and errors:
+            return str(errors[0]["evalue"]).strip()
+        if isinstance(excinfo.value, pytest.fail.Exception):
+            return str(excinfo.value)
+        return super().repr_failure(excinfo)

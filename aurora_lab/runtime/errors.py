@@ -1,7 +1,0 @@
-"""Start failures that no retry can fix."""
-
-from aurora_lab.runtime.base import ServerStartError
-
-
-class PermanentStartError(ServerStartError):
-    """A server has refused its options or its data. A resource that is being created fails at once."""

@@ -1,0 +1,126 @@
+"""The slips that people make with a right answer, and a pytest plugin that tries them on a solved notebook.
+
+Checks only read, so each slip is judged on the region as the solution has left it, without running a cell.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Callable, Generator, Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from aurora_lab.course.checker import Verdict, judge
+from aurora_lab.course.region_view import Document, RegionView
+from aurora_lab.grader.items import ExerciseItem, StoppedError
+
+FILE = "AURORA_LAB_TEST_SLIPS"
+"""The variable that names the file for the verdicts, a line of JSON each."""
+RENAMED, AGAIN = "the cluster was renamed", "the answer is run a second time"
+
+
+def is_number(value: Any) -> bool:
+    return isinstance(value, int | float) and not isinstance(value, bool)
+
+
+def is_text(value: Any) -> bool:
+    return isinstance(value, str) and "\n" not in value
+
+
+def list_of(kind: Callable[[Any], bool]) -> Callable[[Any], bool]:
+    return lambda value: isinstance(value, list) and bool(value) and all(map(kind, value))
+
+
+def dictionary_of(kind: Callable[[Any], bool]) -> Callable[[Any], bool]:
+    return lambda value: isinstance(value, dict) and bool(value) and all(map(kind, value.values()))
+
+
+def is_name(value: Any) -> bool:
+    return is_text(value) and len(value.split()) == 1
+
+
+def is_row(value: Any) -> bool:
+    return isinstance(value, list)
+
+
+def is_dictionary(value: Any) -> bool:
+    return isinstance(value, dict) and bool(value)
+
+
+TYPED: dict[str, tuple[Callable[[Any], bool], Callable[[Any], Any]]] = {
+    "a number in quotes": (is_number, str),
+    "a number with a dollar sign": (is_number, lambda value: f"${value:,}"),
+    "a number with its unit": (is_number, lambda value: f"{value} min"),
+    "a number with a decimal comma": (is_number, lambda value: f"{value:.4f}".replace(".", ",")),
+    "a number as psql prints it": (is_number, lambda value: [f" {value}"]),
+    "a number in its row": (is_number, lambda value: [[value]]),
+    "a name with its line end": (is_name, lambda value: f"{value}\n"),
+    "a name as the AWS CLI prints it": (is_name, lambda value: [json.dumps(value)]),
+    "a name in its row": (is_name, lambda value: [[value]]),
+    "names in one string": (list_of(is_name), ", ".join),
+    "names as the AWS CLI prints them": (
+        list_of(is_name),
+        lambda value: json.dumps(value, indent=4).splitlines(),
+    ),
+    "names in rows": (list_of(is_name), lambda value: [[each] for each in value]),
+    "names in rows as dictionaries": (list_of(is_name), lambda value: [{"name": each} for each in value]),
+    "numbers in quotes": (list_of(is_number), lambda value: list(map(str, value))),
+    "numbers in one string": (list_of(is_number), lambda value: ", ".join(map(str, value))),
+    "numbers in rows": (list_of(is_number), lambda value: [[each] for each in value]),
+    "rows as dictionaries": (
+        list_of(is_row),
+        lambda value: [dict(zip("abcdefgh", row, strict=False)) for row in value],
+    ),
+    "a dictionary as pairs": (is_dictionary, lambda value: [list(pair) for pair in value.items()]),
+    "a dictionary as JSON": (is_dictionary, json.dumps),
+    "amounts in quotes": (dictionary_of(is_number), lambda value: {key: str(value[key]) for key in value}),
+    "amounts with their units": (
+        dictionary_of(is_number),
+        lambda value: {key: f"{value[key]} s" for key in value},
+    ),
+}
+"""Right values in another form: to which values a slip can happen, and what it makes of them."""
+
+
+class Renamed(RegionView):
+    """The region after all its clusters got other names."""
+
+    def cluster(self, identifier: str) -> Document | None:  # noqa: ARG002
+        return None
+
+    def instances(self, cluster: str) -> dict[str, Document]:  # noqa: ARG002
+        return {}
+
+    def new_name(self, identifier: str) -> str | None:
+        return super().cluster(identifier) and f"{identifier}-new"
+
+
+def tried(item: ExerciseItem) -> Iterator[tuple[str, str, Verdict]]:
+    """Each slip, the variable to which it happened, and the verdict."""
+    notebook: Any = item.notebook
+    exercise, view = item.exercise, notebook.view
+    evidence = notebook.guest.evidence(exercise.id)
+    for name, value in evidence.items():
+        for slip, (fits, typed) in TYPED.items():
+            if fits(value):
+                yield slip, name, judge(exercise, view, {**evidence, name: typed(value)})
+    yield RENAMED, "", judge(exercise, Renamed(view.info, notebook.region.home.ca_file), evidence)
+    with suppress(StoppedError):
+        notebook.run_cells([*item.block.answer, *item.block.after])
+    yield AGAIN, "", notebook.verdict(exercise)
+    # If that has spoiled the region for the next solution, the grader gives it a new one.
+    notebook.unsolved = exercise.id
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
+    """After an exercise has passed."""
+    yield
+    if isinstance(item, ExerciseItem):
+        with Path(os.environ[FILE]).open("a") as file:
+            for slip, variable, verdict in tried(item):
+                print(json.dumps({"slip": slip, "variable": variable, **verdict.as_dict()}), file=file)
