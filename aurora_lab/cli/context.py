@@ -25,8 +25,8 @@ from aurora_lab.emulator.controlplane.home import Home, RegionInfo, default_home
 from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
 from aurora_lab.emulator.controlplane.store import StateError
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from aurora_lab.emulator.runtime.disk import FULL
-from aurora_lab.emulator.runtime.environment import Audience, replace
+from aurora_lab.emulator.runtime.disk import DISK_FULL_ERRNOS
+from aurora_lab.emulator.runtime.environment import Audience, replace_environment
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -131,7 +131,7 @@ def lead_here(home: Home, found: RegionInfo, audience: Audience = Audience.NOTEB
     A Jupyter server takes `Audience.SHELL`, for its terminals: its kernels change the rest themselves.
     """
     lead_aws_cli(home, found, os.environ)
-    replace(
+    replace_environment(
         os.environ,
         enter(home, found, tools_folder(), os.environ, remember=False, audience=audience).apply(os.environ),
     )
@@ -146,7 +146,7 @@ def require_home(folder: Path) -> None:
             probe.flush()
     except OSError as error:
         why = (error.strerror or "").lower()
-        if error.errno in FULL:
+        if error.errno in DISK_FULL_ERRNOS:
             raise CommandError(
                 f"The disk that holds {folder} is full. Free some space, "
                 "or choose another folder with --home."

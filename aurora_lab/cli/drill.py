@@ -18,7 +18,7 @@ from aurora_lab.cli.encoding import json_needs_ascii
 from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.options import home_option
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.runtime.environment import isolated
+from aurora_lab.emulator.runtime.environment import isolated_environment
 from aurora_lab.testing.cluster import (
     KINDS,
     MYSQL,
@@ -184,7 +184,7 @@ def drill_command(
 
     users = dict(os.environ)
     try:
-        with isolated(), context.console(error=True).status("starting a region") as status:
+        with isolated_environment(), context.console(error=True).status("starting a region") as status:
             place = _known(cluster, users) if cluster else _new(engine or POSTGRESQL, sign_in, status.update)
             with place as found, log.open("w", encoding="utf-8") if log else nullcontext() as printed:
                 variables = environment(found, users)

@@ -21,7 +21,7 @@ from types import SimpleNamespace
 import click
 
 from aurora_lab.emulator.controlplane.home import default_home
-from aurora_lab.emulator.runtime.disk import FULL
+from aurora_lab.emulator.runtime.disk import DISK_FULL_ERRNOS
 
 READ_ONLY = frozenset({errno.EACCES, errno.EPERM, errno.EROFS})
 
@@ -33,7 +33,7 @@ class CommandError(click.ClickException):
 def sentence_for(error: OSError) -> str | None:
     """A sentence for learners about an operating system's error, or None if only its details would help."""
     where = str(error.filename) if error.filename is not None else ""
-    if error.errno in FULL:
+    if error.errno in DISK_FULL_ERRNOS:
         disk = f"The disk that holds {where}" if where else "The disk"
         return f"{disk} is full. Free some space, or choose another folder with --home or --workspace."
     if error.errno in READ_ONLY and where:

@@ -15,7 +15,7 @@ from aurora_lab.cli import small_install, typed
 from aurora_lab.cli.encoding import never_fail_to_print
 from aurora_lab.cli.failure import CommandError, interruptible, keep_traceback, sentence_for
 from aurora_lab.cli.options import home_option
-from aurora_lab.emulator.runtime.environment import isolated
+from aurora_lab.emulator.runtime.environment import isolated_environment
 
 COMMANDS = {
     "open": (
@@ -270,7 +270,7 @@ def main() -> None:
     """
     context = click.get_current_context()
     if context.invoked_subcommand in ISOLATED:
-        context.with_resource(isolated())
+        context.with_resource(isolated_environment())
 
 
 if __name__ == "__main__":

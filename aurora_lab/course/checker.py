@@ -29,8 +29,8 @@ from aurora_lab.course.exercises import Evidence, Exercise, Lesson, Mistake, Pas
 from aurora_lab.course.places import CourseError, find_places
 from aurora_lab.course.region_view import RegionGoneError, RegionView, SqlError
 from aurora_lab.emulator.controlplane.home import Home, default_home
-from aurora_lab.emulator.runtime.environment import PYTHON, internal
-from aurora_lab.emulator.runtime.patience import Patience, crowd
+from aurora_lab.emulator.runtime.environment import PYTHON_COMMAND, internal_environment
+from aurora_lab.emulator.runtime.timeouts import StallTimeout, load_factor
 
 SECONDS = 60.0
 """The limit for a check, on a quiet machine."""
@@ -162,7 +162,7 @@ class Checker:
             try:
                 process.stdin.write(line + "\n")
                 process.stdin.flush()
-                reply = self._lines.get(timeout=self.seconds * crowd())
+                reply = self._lines.get(timeout=self.seconds * load_factor())
             except OSError:
                 reply = ""
             except queue.Empty:
@@ -186,8 +186,8 @@ class Checker:
             log.parent.mkdir(parents=True, exist_ok=True)
             with log.open("a") as errors:
                 self._process = subprocess.Popen(
-                    [*PYTHON, "-m", "aurora_lab.course.checker", str(self.home.folder)],
-                    env=internal(os.environ),
+                    [*PYTHON_COMMAND, "-m", "aurora_lab.course.checker", str(self.home.folder)],
+                    env=internal_environment(os.environ),
                     stdin=subprocess.PIPE,
                     stdout=subprocess.PIPE,
                     stderr=errors,
@@ -313,19 +313,19 @@ def _known(region: Any, what: str) -> str:
 
 def _patiently(check: Callable[[], Passed], region: Any) -> Passed:
     """Check again if something wasn't ready yet, which is safe because checks only read."""
-    starting, changing = Patience(PATIENCE_SECONDS), Patience(CHANGE_SECONDS)
+    starting, changing = StallTimeout(PATIENCE_SECONDS), StallTimeout(CHANGE_SECONDS)
     while True:
         try:
             return check()
         except SqlError as error:
-            if error.sqlstate not in STARTING or starting.ends(str(error)):
+            if error.sqlstate not in STARTING or starting.expired(str(error)):
                 raise
         except Mistake as mistake:
             if mistake.name != NOT_AVAILABLE:
                 raise
             # A change ends by itself, unless something keeps servers from running.
             changes = _known(region, "changes")
-            if not changes or _known(region, "problems") or changing.ends((mistake.seen, changes)):
+            if not changes or _known(region, "problems") or changing.expired((mistake.seen, changes)):
                 raise
         sleep(0.1)
 

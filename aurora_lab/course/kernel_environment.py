@@ -8,7 +8,7 @@ from collections.abc import MutableMapping
 
 from aurora_lab.emulator.client.environment import Change, for_notebook, is_connected, offline
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY
-from aurora_lab.emulator.runtime.environment import replace
+from aurora_lab.emulator.runtime.environment import replace_environment
 
 
 def disconnect_from_account(environ: MutableMapping[str, str]) -> None:
@@ -18,7 +18,7 @@ def disconnect_from_account(environ: MutableMapping[str, str]) -> None:
 
 def apply(change: Change, environ: MutableMapping[str, str]) -> None:
     before = _aws_settings(environ)
-    replace(environ, change.apply(environ))
+    replace_environment(environ, change.apply(environ))
     if environ is os.environ:
         _reset_boto3(outdated=before != _aws_settings(environ))
 

@@ -20,7 +20,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.emulator.runtime.environment import NO_DOTFILES
+from aurora_lab.emulator.runtime.environment import NO_DOTFILES_VARIABLE
 
 CHECK_CALL = re.compile(r"""\blab\.check\(\s*["']\d\d\.\d+["']""")
 LARGEST_BYTES = 20_000_000
@@ -28,7 +28,7 @@ LARGEST_BYTES = 20_000_000
 
 def load_ipython_extension(shell: Any) -> None:
     """Look at each cell before it runs, until one belongs to a lesson."""
-    started_by_the_lab = NO_DOTFILES in os.environ
+    started_by_the_lab = NO_DOTFILES_VARIABLE in os.environ
 
     def before_cell(info: Any) -> None:
         if started_by_the_lab or _runs_lesson(shell, info.raw_cell):

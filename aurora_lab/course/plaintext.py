@@ -22,8 +22,8 @@ from aurora_lab.course import notebooks
 from aurora_lab.course.notebooks import Notebook
 from aurora_lab.course.source import GIVEN, REAL_AWS, ROLES
 from aurora_lab.course.views.live_map import VARIABLE
-from aurora_lab.emulator.runtime.environment import for_jupyter
-from aurora_lab.emulator.runtime.patience import Patience
+from aurora_lab.emulator.runtime.environment import jupyter_environment
+from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 MARKS = {role: mark for mark, role in ROLES.items()}
 HEAD = """\
@@ -146,7 +146,7 @@ class Runner:
             kernel_name=CURRENT_ENV_KERNEL_NAME,
             cwd=str(self._folder),
             # Its maps are lines on a terminal.
-            env={**for_jupyter(self._environment), "IPYTHONDIR": str(ipython), VARIABLE: "still"},
+            env={**jupyter_environment(self._environment), "IPYTHONDIR": str(ipython), VARIABLE: "still"},
             # Cells' outputs come as messages; the rest is about the kernel itself.
             stdout=subprocess.DEVNULL,
             stderr=subprocess.DEVNULL,
@@ -160,8 +160,8 @@ class Runner:
 
     def _follow(self, request: str, seconds: float = math.inf) -> bool:
         """Show what a request prints until it is done; whether that was without an error."""
-        good, patience = True, Patience(seconds)
-        while not patience.ends():
+        good, patience = True, StallTimeout(seconds)
+        while not patience.expired():
             try:
                 message = self._client.get_iopub_msg(timeout=LOOK_SECONDS)
             except Empty:

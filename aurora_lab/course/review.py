@@ -28,11 +28,7 @@ from aurora_lab.course.places import (
     find_places,
     read_catalog,
 )
-from aurora_lab.course.progress import (
-    SLIPPED,
-    Progress,
-    following,
-)
+from aurora_lab.course.progress import SLIPPED, Progress, following
 from aurora_lab.course.shift.incidents import LESSONS
 from aurora_lab.course.shift.record import Night, lately
 from aurora_lab.emulator.controlplane.home import Home

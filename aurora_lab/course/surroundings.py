@@ -14,7 +14,7 @@ from aurora_lab.emulator.client.environment import enter
 from aurora_lab.emulator.client.launchers import lead_aws_cli
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from aurora_lab.emulator.runtime.binaries import client_bin
+from aurora_lab.emulator.runtime.binaries import client_bin_folder
 from aurora_lab.emulator.runtime.environment import Audience
 from aurora_lab.testing.local_names import answer_names
 
@@ -56,7 +56,7 @@ def enter_region(home: Home, environ: MutableMapping[str, str]) -> RegionInfo:
 def tools_folder() -> Path | None:
     """The folder with psql, or None if there is no PostgreSQL."""
     try:
-        return client_bin()
+        return client_bin_folder()
     except RuntimeUnavailableError:
         return None
 

@@ -8,7 +8,7 @@ from time import monotonic, sleep
 from typing import Any
 
 from aurora_lab.course.real_aws.cells import to_stdout
-from aurora_lab.emulator.runtime.patience import Patience
+from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 Sign = Callable[[], Hashable]
 
@@ -34,13 +34,13 @@ def left_after(
 
     Returns '' once it has none, or the last one if nothing has moved for `seconds`.
     """
-    patience, seen, said = Patience(seconds), None, ""
+    patience, seen, said = StallTimeout(seconds), None, ""
     begun = looked = monotonic()
     quiet = SAID_AFTER if said_after is None else said_after
     while left := still():
         if (now := monotonic()) > looked + SIGN_SECONDS:
             seen, looked = sign(), now
-        if patience.ends((left, seen)):
+        if patience.expired((left, seen)):
             break
         if left != said and now >= begun + quiet:
             said = left

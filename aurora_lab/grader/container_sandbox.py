@@ -11,10 +11,10 @@ from typing import Any
 
 from docker.types import Mount  # type: ignore[import-not-found]
 
-from aurora_lab.emulator.runtime import engine
+from aurora_lab.emulator.runtime import container_engine
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.image import ensure_image
-from aurora_lab.emulator.runtime.processes import owner_lives, owner_mark
+from aurora_lab.emulator.runtime.processes import current_owner_id, is_owner_alive
 from aurora_lab.grader import confine
 from aurora_lab.grader.confinement import (
     Confined,
@@ -41,10 +41,12 @@ class ContainerSandbox:
 
     def __init__(self) -> None:
         """Raises RuntimeUnavailableError if no engine of this machine's kind answers."""
-        self._client = engine.connect()
+        self._client = container_engine.connect()
         try:
-            if not engine.is_native(self._client):
-                raise engine.RefusalError("it runs programs of another kind of machine than this one")
+            if not container_engine.matches_local_platform(self._client):
+                raise container_engine.RequestRejectedError(
+                    "it runs programs of another kind of machine than this one"
+                )
             self._image = ensure_image(self._client).identifier
             _sweep(self._client)
         except BaseException:
@@ -77,7 +79,7 @@ class ContainerSandbox:
         mounts.append(Mount("/run/inside.json", str(file), type="bind", read_only=True))
         uid = self._user.uid if self._user else os.geteuid()
         try:
-            with engine.answering():
+            with container_engine.translate_errors():
                 made = self._client.containers.run(
                     self._image,
                     [sys.executable, "-I", "-S", str(program), "inside", "/run/inside.json"],
@@ -99,7 +101,7 @@ class ContainerSandbox:
                     pids_limit=4 * job.limits.processes,
                     cap_drop=["ALL"],
                     security_opt=["no-new-privileges", "label=disable"],
-                    labels={LABEL: owner_mark()},
+                    labels={LABEL: current_owner_id()},
                 )
         except RuntimeUnavailableError as error:
             raise SandboxError(str(error)) from error
@@ -121,7 +123,7 @@ class _Container:
         if self._code is None:
             try:
                 self._container.reload()
-            except (engine.NotFoundError, engine.RefusedError):
+            except (container_engine.NotFoundError, container_engine.APIError):
                 self._code = 137
             else:
                 state = self._container.attrs["State"]
@@ -140,16 +142,16 @@ class _Container:
         self.alive()
         if self._code is None:
             self._code = 137
-        with contextlib.suppress(engine.NotFoundError, engine.RefusedError):
+        with contextlib.suppress(container_engine.NotFoundError, container_engine.APIError):
             self._container.remove(force=True)
 
 
 def _sweep(client: Any) -> None:
     """Remove the containers of graders that were killed. They have ended, but still exist."""
-    with engine.answering():
+    with container_engine.translate_errors():
         for left in client.containers.list(all=True, filters={"label": LABEL}, ignore_removed=True):
-            if not owner_lives(left.labels[LABEL]):
-                with contextlib.suppress(engine.NotFoundError, engine.RefusedError):
+            if not is_owner_alive(left.labels[LABEL]):
+                with contextlib.suppress(container_engine.NotFoundError, container_engine.APIError):
                     left.remove(force=True)
 
 

@@ -15,7 +15,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.emulator.runtime import owned
+from aurora_lab.emulator.runtime import ownership
 from aurora_lab.grader.forked import Shared, sharing
 from aurora_lab.grader.grade import LOADED, Options
 from aurora_lab.grader.many import at_a_time, grade_class
@@ -126,7 +126,7 @@ class _Workers:
 
 def grade_here(contents: Sequence[bytes], names: Sequence[str], options: Options) -> list[dict[str, Any]]:
     """On a worker: grade notebooks with all its processors."""
-    with tempfile.TemporaryDirectory(prefix=owned.prefix("sent")) as folder:
+    with tempfile.TemporaryDirectory(prefix=ownership.temp_prefix("sent")) as folder:
         paths = []
         for number, (name, content) in enumerate(zip(names, contents, strict=True)):
             path = Path(folder, str(number), name)

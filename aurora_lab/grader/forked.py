@@ -21,14 +21,14 @@ import psutil
 
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import DEFAULT_REGION
-from aurora_lab.emulator.dataplane.template import Template
+from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.endpoints.certificates import make_spare
-from aurora_lab.emulator.runtime import owned
+from aurora_lab.emulator.runtime import ownership
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerStartError, ToolError
-from aurora_lab.emulator.runtime.environment import PYTHON, UTF8_LOCALE, isolated
-from aurora_lab.emulator.runtime.patience import Patience, wait_until
-from aurora_lab.emulator.runtime.select import choose
+from aurora_lab.emulator.runtime.environment import PYTHON_COMMAND, UTF8_LOCALE, isolated_environment
+from aurora_lab.emulator.runtime.select import select_runtime
+from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_until
 
 PASSED_ON = ("TZ",)
 """Variables that Python reads when it starts, so children can't get them later."""
@@ -100,12 +100,12 @@ class Child:
 
     def _first_line(self) -> int:
         """Wait for it while the server still loads its modules."""
-        patience = Patience(START_SECONDS)
+        patience = StallTimeout(START_SECONDS)
         while True:
             try:
                 return self._line()
             except TimeoutError:
-                if patience.ends():
+                if patience.expired():
                     raise
 
     def _line(self) -> int:
@@ -222,11 +222,13 @@ def sharing(runtime: str, *modules: str) -> Iterator[Shared]:
     The fork server also loads `modules`.
     """
     compile_packages()
-    with tempfile.TemporaryDirectory(prefix=owned.prefix("class"), ignore_cleanup_errors=True) as name:
+    with tempfile.TemporaryDirectory(
+        prefix=ownership.temp_prefix("class"), ignore_cleanup_errors=True
+    ) as name:
         folder = Path(name)
         # The servers' user walks through it to the template when we are root.
         folder.chmod(0o755)
-        with fork_server(folder / "own", *modules, environment=owned.environment()) as server:
+        with fork_server(folder / "own", *modules, environment=ownership.owner_environment()) as server:
             templates = make_template(folder / TEMPLATES, runtime)
             if templates is not None:
                 make_spare(templates, DEFAULT_REGION)
@@ -236,10 +238,10 @@ def sharing(runtime: str, *modules: str) -> Iterator[Shared]:
 def make_template(folder: Path, runtime: str) -> Path | None:
     """Make the cluster template in `folder`; None if that isn't possible."""
     try:
-        found, _ = choose(runtime, folder)
+        found, _ = select_runtime(runtime, folder)
         try:
-            with isolated():
-                Template(found, folder).ensure()
+            with isolated_environment():
+                PostgreSqlTemplate(found, folder).ensure_data_dir()
         finally:
             found.close()
     except (RuntimeUnavailableError, ToolError, ServerStartError, ClusterError, OSError):
@@ -262,7 +264,7 @@ def fork_server(
     path = folder / "socket"
     with (folder / "log").open("wb") as log:
         process = subprocess.Popen(
-            [*PYTHON, "-m", "aurora_lab.grader.forkserver", str(path), *modules],
+            [*PYTHON_COMMAND, "-m", "aurora_lab.grader.forkserver", str(path), *modules],
             stdin=subprocess.PIPE,
             stdout=subprocess.DEVNULL,
             stderr=log,
@@ -279,7 +281,7 @@ def fork_server(
         )
     with process:
         try:
-            wait_until(lambda: path.exists() or process.poll() is not None, START_SECONDS, poll=0.01)
+            wait_until(lambda: path.exists() or process.poll() is not None, START_SECONDS, poll_seconds=0.01)
             yield path if path.exists() else None
         finally:
             assert process.stdin is not None
@@ -303,8 +305,8 @@ def compile_packages() -> None:
     """Write missing bytecode, if that's allowed."""
     # Not by `compileall` in this process: the pool that it makes would outlive it if it's killed.
     compiling = [
-        owned.popen(
-            [*PYTHON, "-m", "compileall", "-qq", str(folder)],
+        ownership.popen(
+            [*PYTHON_COMMAND, "-m", "compileall", "-qq", str(folder)],
             stdin=subprocess.DEVNULL,
         )
         for name in PACKAGES
@@ -321,7 +323,7 @@ def compile_packages() -> None:
         # A slower machine compiles it in each kernel, as before.
         with contextlib.suppress(subprocess.TimeoutExpired):
             subprocess.run(
-                [*PYTHON, "-c", f"import {PLOTS}.pyplot"],
+                [*PYTHON_COMMAND, "-c", f"import {PLOTS}.pyplot"],
                 env=environment,
                 capture_output=True,
                 timeout=IMPORT_SECONDS,

@@ -19,8 +19,8 @@ from aurora_lab.emulator.client.launchers import lead_aws_cli
 from aurora_lab.emulator.client.sweeping import discard
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
-from aurora_lab.emulator.runtime import owned, postgis
-from aurora_lab.emulator.runtime.environment import Audience, for_jupyter, internal
+from aurora_lab.emulator.runtime import ownership, postgis
+from aurora_lab.emulator.runtime.environment import Audience, internal_environment, jupyter_environment
 from aurora_lab.grader.forked import ALONE, Shared
 
 GRADING_SCALE = 100.0
@@ -39,7 +39,7 @@ class FreshRegion:
 
     def environment(self) -> dict[str, str]:
         """This process's environment, changed for a kernel that works in this region."""
-        outside = for_jupyter(internal(os.environ))
+        outside = jupyter_environment(internal_environment(os.environ))
         # The learner's own home page must not show what was solved here.
         outside.pop(WORKSPACE, None)
         lead_aws_cli(self.home, self.info, outside)
@@ -55,7 +55,9 @@ def fresh_region(
     scale: float = DEFAULT_SCALE, runtime: str = "auto", shared: Shared = ALONE
 ) -> Iterator[FreshRegion]:
     """Start a region with an empty home; end it and remove all that it made. Raises client.RegionError."""
-    with tempfile.TemporaryDirectory(prefix=owned.prefix("run"), ignore_cleanup_errors=True) as folder:
+    with tempfile.TemporaryDirectory(
+        prefix=ownership.temp_prefix("run"), ignore_cleanup_errors=True
+    ) as folder:
         # The servers' user walks through it to its files when we are root.
         Path(folder).chmod(0o755)
         home, workspace = Home(Path(folder) / "home"), Path(folder) / "work"
@@ -65,7 +67,7 @@ def fresh_region(
         def launch(
             arguments: Sequence[str], place: Path, environment: Mapping[str, str], errors: IO[bytes]
         ) -> client.RegionProcess:
-            return usual(arguments, place, {**environment, postgis.WITHHELD: "1"}, errors)
+            return usual(arguments, place, {**environment, postgis.DISABLE_VARIABLE: "1"}, errors)
 
         try:
             info = client.start(home, runtime, scale, templates=shared.templates, launcher=launch)

@@ -18,9 +18,9 @@ from typing import Any, Protocol
 from aurora_lab.course.notebooks import LARGEST_BYTES
 from aurora_lab.emulator.client.sweeping import discard
 from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.runtime import owned
-from aurora_lab.emulator.runtime.environment import PYTHON, internal
-from aurora_lab.emulator.runtime.patience import Patience
+from aurora_lab.emulator.runtime import ownership
+from aurora_lab.emulator.runtime.environment import PYTHON_COMMAND, internal_environment
+from aurora_lab.emulator.runtime.timeouts import StallTimeout
 from aurora_lab.grader.forked import ALONE, LOOK_SECONDS, NoServerError, Shared, program
 from aurora_lab.grader.fresh_region import GRADING_SCALE
 
@@ -131,7 +131,9 @@ class Batch:
 
 def grade_batch(notebooks: Sequence[Path], options: Options) -> Batch:
     """Grade notebooks one after the other in one process. Raises GradeError if there are no results."""
-    with tempfile.TemporaryDirectory(prefix=owned.prefix("grade"), ignore_cleanup_errors=True) as name:
+    with tempfile.TemporaryDirectory(
+        prefix=ownership.temp_prefix("grade"), ignore_cleanup_errors=True
+    ) as name:
         folder = Path(name)
         # The servers' user walks through it to its files when we are root.
         folder.chmod(0o755)
@@ -213,9 +215,9 @@ class _Started:
         self, arguments: Sequence[str], folder: Path, environment: Mapping[str, str], output: int
     ) -> None:
         self._process = subprocess.Popen(
-            [*PYTHON, "-m", "pytest", *arguments],
+            [*PYTHON_COMMAND, "-m", "pytest", *arguments],
             cwd=folder,
-            env={**environment, **owned.environment()},
+            env={**environment, **ownership.owner_environment()},
             stdin=subprocess.DEVNULL,
             stdout=output,
             stderr=subprocess.STDOUT,
@@ -252,7 +254,9 @@ def run(arguments: Sequence[str], folder: Path, seconds: float, server: Path | N
     # The fork server has imported the plugins: there is no assertion of theirs to rewrite.
     whole += ["-W", "ignore::pytest.PytestAssertRewriteWarning", *arguments]
     environment = {
-        name: value for name, value in internal(os.environ).items() if not name.startswith("PYTEST_")
+        name: value
+        for name, value in internal_environment(os.environ).items()
+        if not name.startswith("PYTEST_")
     }
     environment |= {"TMPDIR": str(folder), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     # Named with -p, pytest would look for each among all that is installed.
@@ -263,8 +267,8 @@ def run(arguments: Sequence[str], folder: Path, seconds: float, server: Path | N
     with _ended:
         _running.add(process)
     try:
-        patience, in_time = Patience(seconds), False
-        while not (in_time or patience.ends()):
+        patience, in_time = StallTimeout(seconds), False
+        while not (in_time or patience.expired()):
             in_time = process.wait(min(seconds, LOOK_SECONDS)) is not None
         if not in_time:
             process.kill()

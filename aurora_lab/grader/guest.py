@@ -29,11 +29,11 @@ from aurora_lab.emulator.client.client import RegionError, endpoint_doors
 from aurora_lab.emulator.client.environment import enter
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.endpoints.addresses import EVERYWHERE
-from aurora_lab.emulator.runtime import owned
+from aurora_lab.emulator.runtime import ownership
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.environment import Audience
-from aurora_lab.emulator.runtime.mysql.binaries import binaries_of, default_version
-from aurora_lab.emulator.runtime.ports import is_free
+from aurora_lab.emulator.runtime.mysql.binaries import default_version, ensure_mysql_binaries
+from aurora_lab.emulator.runtime.ports import is_port_free
 from aurora_lab.grader import aws_server, confine
 from aurora_lab.grader.confinement import LIMITS, Job, Limits, Sandbox, visible_paths
 from aurora_lab.grader.forked import PASSED_ON
@@ -53,14 +53,14 @@ class Guest:
         self, region: FreshRegion, sandbox: Sandbox, lesson: Lesson, limits: Limits = LIMITS
     ) -> None:
         """Raises RuntimeUnavailableError if the lesson needs MySQL, and it can't be had or reached here."""
-        if lesson.mysql and sandbox.own_network and not is_free(region.info.address, MYSQL_PORT):
+        if lesson.mysql and sandbox.own_network and not is_port_free(region.info.address, MYSQL_PORT):
             # Clusters would get any free port, and doors are opened before there is a cluster.
             raise RuntimeUnavailableError(
                 f"Lesson {lesson.id} needs port {MYSQL_PORT} of {region.info.address}, which another program has. "
                 "Stop that program while you grade."
             )
         needed = launchers.PROGRAMS if lesson.mysql else ()
-        self._mysql = [binaries_of(default_version()).path(name) for name in needed]
+        self._mysql = [ensure_mysql_binaries(default_version()).path(name) for name in needed]
         """MySQL's client programs, if the lesson needs them."""
         self.region = region
         self._limits = limits
@@ -84,7 +84,7 @@ class Guest:
             self._make_home()
         folder = self.region.folder / f"k{self._kernels}"
         if len(os.fsencode(folder)) > LONGEST_SOCKET_FOLDER:
-            folder = Path(tempfile.mkdtemp(prefix=owned.prefix("kernel", "/tmp"), dir="/tmp"))
+            folder = Path(tempfile.mkdtemp(prefix=ownership.temp_prefix("kernel", "/tmp"), dir="/tmp"))
         folder.mkdir(exist_ok=True, mode=0o700)
         connection = write_connection(folder)
         (folder / "bin").mkdir()

@@ -16,7 +16,7 @@ from typing import Any
 from jupyter_client.blocking.client import BlockingKernelClient
 from nbval.kernel import RunningKernel  # type: ignore[import-untyped]
 
-from aurora_lab.emulator.runtime.patience import Patience
+from aurora_lab.emulator.runtime.timeouts import StallTimeout
 from aurora_lab.grader.confinement import Confined
 
 LOOK_SECONDS = 0.25
@@ -94,9 +94,9 @@ class GradingKernel(RunningKernel):  # type: ignore[misc]
 
     def _await_ready(self) -> None:
         """Wait until the kernel answers, and its outputs reach us, too."""
-        patience = Patience(START_SECONDS)
+        patience = StallTimeout(START_SECONDS)
         with contextlib.suppress(Empty):
-            while not patience.ends():
+            while not patience.expired():
                 request = self.kc.kernel_info()
                 self.await_reply(request, timeout=START_SECONDS)
                 with contextlib.suppress(Empty):
@@ -116,7 +116,7 @@ class GradingKernel(RunningKernel):  # type: ignore[misc]
 
         Raises Empty after `timeout` seconds of a quiet machine, KernelDiedError and TooLoudError at once.
         """
-        patience = None if timeout is None else Patience(timeout)
+        patience = None if timeout is None else StallTimeout(timeout)
         look = LOOK_SECONDS if timeout is None else max(0.01, min(LOOK_SECONDS, timeout))
         while True:
             if stream == "iopub" and self._outputs:
@@ -130,7 +130,7 @@ class GradingKernel(RunningKernel):  # type: ignore[misc]
             except Empty:
                 if not self.is_alive():
                     raise KernelDiedError(self.confined.ended_by()) from None
-                if patience and patience.ends():
+                if patience and patience.expired():
                     raise
 
     def _take_outputs(self) -> None:
@@ -160,7 +160,7 @@ class GradingKernel(RunningKernel):  # type: ignore[misc]
         many seconds of a processor, however many others want one.
         """
         began, before = monotonic(), None
-        patience = Patience(timeout or 0.0)
+        patience = StallTimeout(timeout or 0.0)
         while True:
             with contextlib.suppress(Empty):
                 message = self.get_message("shell", timeout=min(timeout or 1.0, 1.0))
@@ -171,7 +171,7 @@ class GradingKernel(RunningKernel):  # type: ignore[misc]
                 continue
             if before is None:  # most cells are done before anybody has to ask
                 before = self.confined.computed()
-            ends, lasted = patience.ends(), monotonic() - began
+            ends, lasted = patience.expired(), monotonic() - began
             if lasted >= timeout:
                 self.computed = self.confined.computed() - before >= COMPUTING * timeout
                 self.held_up = lasted >= BUSY * timeout

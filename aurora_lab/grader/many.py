@@ -14,7 +14,7 @@ from pathlib import Path
 
 import psutil
 
-from aurora_lab.emulator.runtime.select import settled
+from aurora_lab.emulator.runtime.select import resolve_auto_runtime
 from aurora_lab.grader.forked import ALONE, sharing
 from aurora_lab.grader.grade import LOADED, GradedTooLongError, GradeError, Options, end_running, grade_batch
 from aurora_lab.grader.report import Submission
@@ -51,7 +51,7 @@ def grade_class(
     What ran out of time is tried again at the end, one after the other and with more time. `late` is told of it first.
     """
     interrupted = threading.Event()
-    options = replace(options, runtime=settled(options.runtime))
+    options = replace(options, runtime=resolve_auto_runtime(options.runtime))
     given = options.shared != ALONE
     making = nullcontext(options.shared) if given else sharing(options.runtime, *LOADED)
     with making as shared, ThreadPoolExecutor(jobs) as pool:

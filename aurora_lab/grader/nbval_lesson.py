@@ -18,13 +18,7 @@ from aurora_lab.course import light_schema  # noqa: F401 - before what imports j
 
 import pytest
 from nbval.kernel import CURRENT_ENV_KERNEL_NAME  # type: ignore[import-untyped]
-from nbval.plugin import (  # type: ignore[import-untyped]
-    IPyNbCell,
-    IPyNbFile,
-    NbCellError,
-    find_comment_markers,
-    find_metadata_tags,
-)
+from nbval.plugin import IPyNbCell, IPyNbFile, NbCellError, find_comment_markers, find_metadata_tags  # type: ignore[import-untyped]
 
 from aurora_lab.course import notebooks
 from aurora_lab.course.answers import lesson_of, night_of
@@ -36,7 +30,7 @@ from aurora_lab.course.progress import LessonRecord
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
-from aurora_lab.emulator.runtime.environment import isolated, using
+from aurora_lab.emulator.runtime.environment import isolated_environment, use_environment
 from aurora_lab.grader.fresh_region import fresh_region
 from aurora_lab.grader.keys import HAS_RESULT, ITEM_PLACES
 from aurora_lab.grader.pending import Waiter
@@ -87,7 +81,7 @@ class LessonFile(IPyNbFile):  # type: ignore[misc]
         except RegionError as error:
             pytest.fail(f"The lesson's temporary region didn't start. {error}", pytrace=False)
         # nbval's kernel inherits this process's environment.
-        with using({**region.environment(), RAISE_VARIABLE: "raise"}):
+        with use_environment({**region.environment(), RAISE_VARIABLE: "raise"}):
             super().setup()
         self._home, self.waiter = region.home, Waiter(RegionView.of(region.home))
         self._prepare_region()
@@ -101,7 +95,7 @@ class LessonFile(IPyNbFile):  # type: ignore[misc]
         if self._lesson is None or exercise not in self._lesson.exercises:
             return False
         evidence = LessonRecord(self._home, self._lesson.id).entry(exercise).get("evidence", {})
-        with isolated():
+        with isolated_environment():
             return self.waiter.judge(self._lesson[exercise], evidence).passed
 
     def _prepare_region(self) -> None:

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 
-from aurora_lab.emulator.runtime.environment import using
+from aurora_lab.emulator.runtime.environment import use_environment
 from aurora_lab.grader.notebook import GradedNotebook
 
 # isort: split
@@ -30,7 +30,7 @@ from aurora_lab.course.shift.notebook import hand_in, login_of, named
 from aurora_lab.course.shift.record import NUMBER
 from aurora_lab.course.shift.shop import DATABASE, LATELY_SECONDS, Shop, new_cluster
 from aurora_lab.emulator.client.client import RegionError
-from aurora_lab.emulator.runtime.patience import Patience
+from aurora_lab.emulator.runtime.timeouts import StallTimeout
 from aurora_lab.grader.items import NO_ANSWER, NOT_ANSWERED, ExerciseItem
 
 FELT_SECONDS = 20.0
@@ -89,7 +89,7 @@ class GradedNight(GradedNotebook):
         self._incident = ExitStack()
 
     def _open_shop(self) -> None:
-        self._place.enter_context(using(self.region.environment()))
+        self._place.enter_context(use_environment(self.region.environment()))
         cluster = new_cluster(self.region.home)
         os.environ.update(PGPASSWORD=cluster.login.password, PGDATABASE=DATABASE)
         self.shop = Shop(cluster, self.seed)
@@ -170,9 +170,9 @@ class GradedNight(GradedNotebook):
 
     def _wait(self, *, sells: bool, seconds: float) -> bool:
         """Wait until somebody doesn't sell, or everybody does, and not just for a moment. Returns whether that came."""
-        patience = Patience(seconds)
+        patience = StallTimeout(seconds)
         since: float | None = None
-        while not patience.ends():
+        while not patience.expired():
             now = time.monotonic()
             since = since or now if self.shop.sells() == sells else None
             if since and (not sells or now > since + LATELY_SECONDS):

@@ -35,8 +35,8 @@ from aurora_lab.course.own_words import key_in, own_words, write_own
 from aurora_lab.course.places import CourseError, Places, find_places
 from aurora_lab.course.region_view import RegionGoneError, RegionView, SqlError
 from aurora_lab.course.source import LEARNERS
-from aurora_lab.emulator.runtime.environment import isolated
-from aurora_lab.emulator.runtime.patience import Patience
+from aurora_lab.emulator.runtime.environment import isolated_environment
+from aurora_lab.emulator.runtime.timeouts import StallTimeout
 from aurora_lab.grader.borrowed import borrow
 from aurora_lab.grader.confinement import MEBIBYTE, Limits
 from aurora_lab.grader.copied import CopiedValues
@@ -188,12 +188,12 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
             return
         options = self.config.option
         # With `pytest --grade`, the checks run in the user's own pytest.
-        self._open.enter_context(isolated())
+        self._open.enter_context(isolated_environment())
         # nbval reads it when it runs a cell.
         self._open.callback(setattr, options, "nbval_cell_timeout", options.nbval_cell_timeout)
         longest = max(options.nbval_cell_timeout, self.lesson.cell_seconds)
         options.nbval_cell_timeout = longest * options.grade_patience
-        self._solved_starts = Patience(SOLVED_STARTS_SECONDS * options.grade_patience)
+        self._solved_starts = StallTimeout(SOLVED_STARTS_SECONDS * options.grade_patience)
         self._enter()
 
     def _enter(self) -> None:
@@ -244,7 +244,7 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
 
     def start_solved(self, block: Block) -> bool:
         """Go on in a new region, in the state before this block of the solved lesson. Returns whether that worked."""
-        if self.config.option.grade_without_solutions or self._solved_starts.ends():
+        if self.config.option.grade_without_solutions or self._solved_starts.expired():
             return False
         try:
             solved = self.solved()
@@ -384,7 +384,7 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
         runner = IPyNbCell.from_parent(self, name=cell.role, cell_num=0, cell=made, options=defaultdict(bool))
         runner.output_timeout = IDLE_SECONDS
         self.timed_out = False
-        self._solved_starts.ends()  # a busy machine is noticed only while somebody looks
+        self._solved_starts.expired()  # a busy machine is noticed only while somebody looks
         try:
             runner.runtest()
             return kernel.failure()

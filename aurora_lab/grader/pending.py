@@ -15,7 +15,7 @@ from typing import Any
 from aurora_lab.course.checker import Verdict, judge
 from aurora_lab.course.exercises import Evidence, Exercise, Mistake, Passed, Pending
 from aurora_lab.course.region_view import RegionGoneError, RegionView, SqlError
-from aurora_lab.emulator.runtime.patience import Patience
+from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 STALL_SECONDS = 20.0
 """How long an operation may show no progress, on a quiet machine."""
@@ -43,7 +43,7 @@ class Waiter:
     def wait_until_idle(self) -> None:
         stall, total = self._timeouts()
         while operations := self._operations():
-            if stall.ends(operations) or total.ends():
+            if stall.expired(operations) or total.expired():
                 self._stalled |= operations
                 return
             sleep(POLL_SECONDS)
@@ -51,17 +51,17 @@ class Waiter:
     def judge(self, exercise: Exercise, evidence: Evidence) -> Verdict:
         """The first pass, or the verdict once nothing is in progress any more."""
         verdict, _ = self._check(exercise, evidence)
-        (stall, total), grace = self._timeouts(), Patience(GRACE_SECONDS * self._factor)
+        (stall, total), grace = self._timeouts(), StallTimeout(GRACE_SECONDS * self._factor)
         self.timed_out = False
         while not verdict.passed:
             sleep(POLL_SECONDS)
             # Before the check, or an operation could end between the two unnoticed.
             operations = self._operations()
             verdict, is_pending = self._check(exercise, evidence)
-            is_over = grace.ends((operations, is_pending))
+            is_over = grace.expired((operations, is_pending))
             if is_over and not (operations or is_pending):
                 break
-            if stall.ends((operations, verdict.name)) or total.ends():
+            if stall.expired((operations, verdict.name)) or total.expired():
                 self._stalled |= operations
                 self.timed_out = bool(operations) and not verdict.passed
                 break
@@ -80,8 +80,8 @@ class Waiter:
 
         return judge(replace(exercise, check=check), self._view, evidence), is_pending
 
-    def _timeouts(self) -> tuple[Patience, Patience]:
-        return Patience(STALL_SECONDS * self._factor), Patience(TOTAL_SECONDS * self._factor)
+    def _timeouts(self) -> tuple[StallTimeout, StallTimeout]:
+        return StallTimeout(STALL_SECONDS * self._factor), StallTimeout(TOTAL_SECONDS * self._factor)
 
     def _operations(self) -> frozenset[Operation]:
         found: set[Operation] = set()

@@ -24,7 +24,7 @@ from typing import Any, Protocol
 import psutil
 
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from aurora_lab.emulator.runtime.environment import PYTHON
+from aurora_lab.emulator.runtime.environment import PYTHON_COMMAND
 from aurora_lab.grader import confine
 from aurora_lab.grader.confinement import (
     Confined,
@@ -224,7 +224,7 @@ def _as_another_user(shared: Shared) -> Sandbox:
     allowed = sys.platform == "linux" and not _refused(
         ["unshare", "--mount", "--pid", "--net", "--fork", "true"]
     )
-    if not allowed and _refused([*PYTHON, "-c", "import aurora_lab"], user.uid):
+    if not allowed and _refused([*PYTHON_COMMAND, "-c", "import aurora_lab"], user.uid):
         user.release()
         raise SandboxError(
             f"this machine allows no namespaces, and another user may not read {sys.executable} and aurora-lab"

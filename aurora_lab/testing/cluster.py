@@ -17,7 +17,7 @@ import psycopg
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import endpoint_addresses, endpoint_doors
 from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.runtime.patience import until
+from aurora_lab.emulator.runtime.timeouts import wait_or_raise
 from aurora_lab.testing.own_region import aws, info_of, own_region, way_to
 
 POSTGRESQL, MYSQL = "aurora-postgresql", "aurora-mysql"
@@ -171,7 +171,7 @@ class ProgramCluster:
 
     def until(self, condition: Callable[[], object], what: str, seconds: float = READY_SECONDS) -> None:
         """Wait for a condition, which `what` names. Raises TimeoutError if nothing moves for that long."""
-        until(condition, what, seconds, LOOK_SECONDS, self.signs)
+        wait_or_raise(condition, what, seconds, LOOK_SECONDS, self.signs)
 
     def wait(self, seconds: float = READY_SECONDS) -> None:
         """Wait until everything runs. Raises TimeoutError, too."""

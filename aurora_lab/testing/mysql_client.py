@@ -19,8 +19,8 @@ from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import endpoint_addresses
 from aurora_lab.emulator.controlplane.home import Home, default_home
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from aurora_lab.emulator.runtime.environment import NO_DOTFILES
-from aurora_lab.emulator.runtime.mysql.binaries import binaries_of, default_version
+from aurora_lab.emulator.runtime.environment import NO_DOTFILES_VARIABLE
+from aurora_lab.emulator.runtime.mysql.binaries import default_version, ensure_mysql_binaries
 from aurora_lab.testing.by_address import by_address
 from aurora_lab.testing.names import found_by_name
 from aurora_lab.testing.redirects import endpoint_redirects, redirected
@@ -31,7 +31,7 @@ OPTION_FILES = ("--no-defaults", "--defaults-", "--login-path")
 
 def run(home: Home, program: str, arguments: Sequence[str], environment: Mapping[str, str]) -> int:
     """Run `mysql` or `mysqldump`, and return its exit code. Raises RuntimeUnavailableError if this machine has none."""
-    if NO_DOTFILES in environment and not any(word.startswith(OPTION_FILES) for word in arguments):
+    if NO_DOTFILES_VARIABLE in environment and not any(word.startswith(OPTION_FILES) for word in arguments):
         arguments = ["--no-defaults", *arguments]
     try:
         addresses = endpoint_addresses(home)
@@ -55,7 +55,7 @@ def _path(home: Home, program: str, environment: Mapping[str, str]) -> str:
     """The learner's own program, or the lab's."""
     folders = environment.get("PATH", "").split(os.pathsep)
     own = os.pathsep.join(folder for folder in folders if Path(folder) != home.programs)
-    return shutil.which(program, path=own) or str(binaries_of(default_version()).path(program))
+    return shutil.which(program, path=own) or str(ensure_mysql_binaries(default_version()).path(program))
 
 
 def main() -> int:

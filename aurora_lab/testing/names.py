@@ -22,7 +22,7 @@ from pathlib import Path
 
 from aurora_lab.emulator.client.sweeping import BEFORE, HOSTS
 from aurora_lab.emulator.endpoints import hosts_file
-from aurora_lab.emulator.runtime import owned
+from aurora_lab.emulator.runtime import ownership
 
 INSIDE = Path(__file__).with_name("own_hosts.py")
 SHIMS = Path(__file__).with_name("shims")
@@ -42,7 +42,7 @@ class Way:
 def found_by_name(addresses: Mapping[str, str], environment: Mapping[str, str]) -> Iterator[Way]:
     """The first way that works on this machine. `environment` is the program's."""
     lines = hosts_file.lines(addresses)
-    with tempfile.TemporaryDirectory(prefix=owned.prefix("hosts")) as folder:
+    with tempfile.TemporaryDirectory(prefix=ownership.temp_prefix("hosts")) as folder:
         file = Path(folder) / HOSTS
         file.write_text(
             hosts_file.with_lines(_system_hosts(), lines), encoding="utf-8", errors="surrogateescape"

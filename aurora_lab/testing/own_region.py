@@ -31,22 +31,22 @@ from aurora_lab.emulator.controlplane.home import (
 )
 from aurora_lab.emulator.controlplane.orphans import kill_orphans
 from aurora_lab.emulator.endpoints.certificates import make_spare
-from aurora_lab.emulator.runtime import owned
-from aurora_lab.emulator.runtime.building import own_folder
+from aurora_lab.emulator.runtime import ownership
+from aurora_lab.emulator.runtime.package_cache import cache_folder
 
 
 def new_home(name: str, *, memory: bool) -> Home:
     """An empty home in a temporary folder; in memory, if asked for and possible."""
     sweep()
     base = str(MEMORY) if memory and MEMORY.is_dir() else tempfile.gettempdir()
-    folder = Path(tempfile.mkdtemp(prefix=owned.prefix(name, base), dir=base))
+    folder = Path(tempfile.mkdtemp(prefix=ownership.temp_prefix(name, base), dir=base))
     folder.chmod(0o755)
     return Home(folder / "home")
 
 
 def remove_home(home: Home) -> None:
     """Remove what `new_home` has made."""
-    owned.end_programs(home.folder.parent)  # a region that was still starting
+    ownership.terminate_owned_processes(home.folder.parent)  # a region that was still starting
     kill_orphans(home.data)  # the servers of a region that has crashed
     shutil.rmtree(home.data, ignore_errors=True)
     shutil.rmtree(home.folder.parent, ignore_errors=True)
@@ -99,7 +99,7 @@ def way_to(home: Home, host: str, user: str, password: str) -> dict[str, Any]:
 
 def _templates() -> Path:
     """Where all such regions share their template, which takes a second or two to make."""
-    return own_folder() / "templates"
+    return cache_folder() / "templates"
 
 
 def _launch(
@@ -107,7 +107,9 @@ def _launch(
 ) -> client.RegionProcess:
     """Start a region that ends with this process, even if that is killed."""
     own = ("--short-lived", "--owner", str(os.getpid()))
-    return client.as_program([*arguments, *own], folder, {**environment, **owned.environment()}, errors)
+    return client.as_program(
+        [*arguments, *own], folder, {**environment, **ownership.owner_environment()}, errors
+    )
 
 
 @contextmanager

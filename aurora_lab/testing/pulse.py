@@ -14,7 +14,7 @@ import psycopg
 from psycopg import pq
 from psycopg.pq.abc import PGconn
 
-from aurora_lab.emulator.runtime.patience import Patience
+from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 BEAT = b"SELECT lab_drill_beat()"
 EVERY_SECONDS = 0.05
@@ -104,7 +104,7 @@ class PostgreSqlPulse(DrillPulse):
 @contextmanager
 def _connection(way: str) -> Iterator[PGconn]:
     """Raises OSError if it takes too long, psycopg.Error."""
-    session, patience = pq.PGconn.connect_start(way.encode()), Patience(PATIENCE_SECONDS)
+    session, patience = pq.PGconn.connect_start(way.encode()), StallTimeout(PATIENCE_SECONDS)
     try:
         while (state := session.connect_poll()) != pq.PollingStatus.OK:
             if state == pq.PollingStatus.FAILED:
@@ -117,7 +117,7 @@ def _connection(way: str) -> Iterator[PGconn]:
 
 def _ask(session: PGconn, statement: bytes) -> str:
     """A statement's only value. Raises OSError if the answer takes too long, psycopg.Error."""
-    patience, found = Patience(PATIENCE_SECONDS), ""
+    patience, found = StallTimeout(PATIENCE_SECONDS), ""
     session.send_query(statement)
     while True:
         while session.is_busy():
@@ -131,9 +131,9 @@ def _ask(session: PGconn, statement: bytes) -> str:
         found = (result.get_value(0, 0) or b"").decode()
 
 
-def _await(session: PGconn, patience: Patience, *, writing: bool = False) -> None:
+def _await(session: PGconn, patience: StallTimeout, *, writing: bool = False) -> None:
     """Wait until the server has something for us, or takes something. Raises TimeoutError."""
     sockets = [session.socket]
     while not any(select.select([] if writing else sockets, sockets if writing else [], [], EVERY_SECONDS)):
-        if patience.ends():
+        if patience.expired():
             raise TimeoutError

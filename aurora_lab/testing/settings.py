@@ -10,7 +10,7 @@ from urllib.parse import quote, urlencode
 from aurora_lab.emulator.client.environment import NODE_CA, enter
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.endpoints.addresses import Door
-from aurora_lab.emulator.runtime.binaries import client_bin
+from aurora_lab.emulator.runtime.binaries import client_bin_folder
 from aurora_lab.emulator.runtime.environment import Audience
 from aurora_lab.testing.cluster import LOGIN_VARIABLES, MYSQL, POSTGRESQL, Login, ProgramCluster
 from aurora_lab.testing.own_region import info_of
@@ -54,7 +54,7 @@ def environment(cluster: ProgramCluster, environ: Mapping[str, str]) -> dict[str
     """`environ`, changed so that a program in it finds the cluster, and nothing on real AWS."""
     home, login, port = cluster.home, cluster.login, cluster.port
     found = enter(
-        home, info_of(home), client_bin(), environ, remember=False, audience=Audience.PROGRAM
+        home, info_of(home), client_bin_folder(), environ, remember=False, audience=Audience.PROGRAM
     ).apply(environ)
     # The names lead there by themselves. The address would lead the program's other connections there, too.
     found.pop("PGHOSTADDR", None)

@@ -5,8 +5,8 @@ from typing import Any
 
 from aurora_lab.course.exercises import Evidence, Mistake, need
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.emulator.dataplane.quorum import NAMES
-from aurora_lab.emulator.runtime.patience import wait_until
+from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
+from aurora_lab.emulator.runtime.timeouts import wait_until
 from aurora_lab.models.quorum import AURORA
 
 from ..looks import cluster_of, holds, numbers, rows_of, writer_of
@@ -53,7 +53,7 @@ def moments(region: RegionView) -> list[Moment]:
     for at, message in events:
         down = found[-1].down
         if of_zone := _AZ.match(message):
-            zone = {node for node in NAMES if node[0] == of_zone[1]}
+            zone = {node for node in NODE_NAMES if node[0] == of_zone[1]}
             found.append(Moment(at, down | zone if of_zone[2] == "out" else down - zone, message))
         elif of_one := _ONE.match(message):
             back = of_one[2] in ("brought back", "rebuilt")

@@ -1,14 +1,6 @@
 from collections import Counter
 
-from aurora_lab.course.exercises import (
-    Evidence,
-    Mistake,
-    Passed,
-    Prediction,
-    Wrong,
-    exercise,
-    need,
-)
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
 from ..looks import cluster_of, led_to, names, tally, words, writer_of

@@ -2,17 +2,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..looks import available, cluster_of, number
-from .looks import (
-    A_POINT,
-    CLOSE,
-    CLUSTER,
-    SMALLEST,
-    WRITER,
-    highest,
-    refuse_pair,
-    the_range,
-    the_rush,
-)
+from .looks import A_POINT, CLOSE, CLUSTER, SMALLEST, WRITER, highest, refuse_pair, the_range, the_rush
 
 _RUSH = 'began = rush(seconds=3)\ncalm("ferry-1")\n'
 _PEAK = 'peak = max(acus for _, acus in curve("ferry-1", began))\n'

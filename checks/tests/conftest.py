@@ -16,7 +16,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from aurora_lab.emulator.runtime.base import Runtime, RuntimeUnavailableError
-from aurora_lab.emulator.runtime.select import choose
+from aurora_lab.emulator.runtime.select import select_runtime
 from support import first_imports, left_out, read_once, shares, side_by_side
 from support.aws_programs import version_2
 from support.local_region import remove_template
@@ -170,7 +170,7 @@ def aws_2() -> Iterator[str]:
 def no_engine() -> str | None:
     """Why no container can run here; None where one can. Makes the node image where it is missing."""
     try:
-        runtime, _ = choose("containers", Path("/nowhere"))
+        runtime, _ = select_runtime("containers", Path("/nowhere"))
     except RuntimeUnavailableError as error:
         return str(error)
     runtime.close()
@@ -179,7 +179,7 @@ def no_engine() -> str | None:
 
 @pytest.fixture(scope="session")
 def embedded_runtime() -> Iterator[Runtime]:
-    chosen, _ = choose("embedded", Path("/nowhere"))
+    chosen, _ = select_runtime("embedded", Path("/nowhere"))
     yield chosen
     chosen.close()
 
@@ -189,7 +189,7 @@ def containers_runtime(no_engine: str | None, tmp_path_factory: pytest.TempPathF
     """The container runtime, one for a run; skipped with the reason where there is no engine."""
     if no_engine:
         pytest.skip(f"containers cannot run here: {no_engine}")
-    chosen, _ = choose("containers", tmp_path_factory.mktemp("home"))
+    chosen, _ = select_runtime("containers", tmp_path_factory.mktemp("home"))
     yield chosen
     chosen.close()
 
@@ -199,5 +199,5 @@ def runtime(request: pytest.FixtureRequest, server_folder: Path) -> Iterator[Run
     """Each runtime in turn; what it runs below `server_folder` ends with the test."""
     chosen: Runtime = request.getfixturevalue(f"{request.param}_runtime")
     yield chosen
-    for server in chosen.strays(server_folder, ()):
+    for server in chosen.find_orphans(server_folder, ()):
         server.kill()

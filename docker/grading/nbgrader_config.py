@@ -10,7 +10,7 @@ from contextlib import ExitStack
 from nbgrader.preprocessors import Execute
 
 from aurora_lab.course.checker import CHECK_FAILED_ITSELF
-from aurora_lab.emulator.runtime.environment import using
+from aurora_lab.emulator.runtime.environment import use_environment
 from aurora_lab.grader.forked import sharing
 from aurora_lab.grader.fresh_region import fresh_region
 
@@ -30,7 +30,7 @@ class ExecuteInFreshRegion(Execute):
             ExecuteInFreshRegion.shared = at_the_end.enter_context(sharing("auto"))
         with (
             fresh_region(scale=100, shared=self.shared) as region,  # lab seconds in a second: nobody watches
-            using({**region.environment(), "AURORA_LAB_CHECKS": "raise"}),
+            use_environment({**region.environment(), "AURORA_LAB_CHECKS": "raise"}),
         ):
             notebook, resources = super().preprocess(*arguments, **named)
         for cell in notebook.cells:

@@ -28,7 +28,7 @@ from aurora_lab.emulator.controlplane.resources.documents import REGION
 from aurora_lab.emulator.controlplane.state.region_state import load_identity
 from aurora_lab.emulator.controlplane.store import Store
 from aurora_lab.emulator.endpoints import names
-from aurora_lab.emulator.runtime.patience import until
+from aurora_lab.emulator.runtime.timeouts import wait_or_raise
 from aurora_lab.testing.cluster import READY_SECONDS, Login, ProgramCluster, parameter_group
 
 API_PORT, WRITER_PORT, READER_PORT = 4566, 5432, 5433
@@ -125,7 +125,7 @@ def create(cluster: ProgramCluster, given: Mapping[str, str]) -> None:
     rds, login, first = cluster.rds, cluster.login, secrets.token_hex(12)
     group = {"DBClusterParameterGroupName": parameter_group(rds, cluster.name, given)} if given else {}
     cluster.create(2, MasterUserPassword=first, DatabaseName=login.database, **group)
-    until(partial(is_available, cluster), f"{cluster.name} is available", READY_SECONDS, POLL_SECONDS)
+    wait_or_raise(partial(is_available, cluster), f"{cluster.name} is available", READY_SECONDS, POLL_SECONDS)
     cluster.wait()
     if len(login.password) >= SHORTEST_PASSWORD:
         changed = {"MasterUserPassword": login.password, "ApplyImmediately": True}
@@ -135,7 +135,7 @@ def create(cluster: ProgramCluster, given: Mapping[str, str]) -> None:
         user, password = sql.Identifier(login.user), sql.Literal(login.password)
         with cluster.connect(password=first) as connection:
             connection.execute(sql.SQL("ALTER ROLE {} PASSWORD {}").format(user, password))
-    until(partial(answers, cluster), f"{login.user} can sign in")
+    wait_or_raise(partial(answers, cluster), f"{login.user} can sign in")
 
 
 def is_available(cluster: ProgramCluster) -> bool:

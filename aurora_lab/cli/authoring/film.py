@@ -21,7 +21,7 @@ from aurora_lab.course.views.picture import draw
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.controlplane.lab_api.fault_words import asked
-from aurora_lab.emulator.runtime.patience import Patience, until
+from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_or_raise
 from aurora_lab.testing.cluster import CLASS, ENGINE
 from aurora_lab.testing.own_region import aws, own_region
 
@@ -78,15 +78,15 @@ def _failover(home: Home, homes: dict[str, str], zone: str) -> list[Moment]:
     for name in sorted(homes, key=lambda name: homes[name] != zone):
         place = {"DBInstanceIdentifier": name, "AvailabilityZone": homes[name], "DBInstanceClass": CLASS}
         rds.create_db_instance(DBClusterIdentifier=CLUSTER, **place, **ENGINE)
-        until(partial(_is_available, home, name), f"{name} is available")
+        wait_or_raise(partial(_is_available, home, name), f"{name} is available")
     moments = [(0.0, _look(home))]
-    began, patience = time.monotonic(), Patience(30)
+    began, patience = time.monotonic(), StallTimeout(30)
     with ThreadPoolExecutor(1) as thread:
         failing = thread.submit(client.ask, home, "fault", asked("az", zone, None, None))
         while not (failing.done() and _is_well(moments[-1][1], zone)):
             if (now := _look(home)) != moments[-1][1]:
                 moments.append((time.monotonic() - began, now))
-            if patience.ends(str(now)):
+            if patience.expired(str(now)):
                 raise TimeoutError("nothing has moved for 30 s, and nobody has taken over")
             time.sleep(LOOK_SECONDS)
         failing.result()

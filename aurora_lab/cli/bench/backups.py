@@ -14,8 +14,8 @@ from time import monotonic, sleep
 from typing import TYPE_CHECKING, Any
 
 from aurora_lab.cli.bench.region import MEBIBYTE, ROUNDS, Row, seconds_of
-from aurora_lab.emulator.runtime.files import ServerFiles, ServerUser, shares_blocks
-from aurora_lab.emulator.runtime.patience import until
+from aurora_lab.emulator.runtime.files import ServerFiles, ServerUser, supports_reflinks
+from aurora_lab.emulator.runtime.timeouts import wait_or_raise
 from aurora_lab.testing.cluster import ProgramCluster
 
 if TYPE_CHECKING:
@@ -78,7 +78,9 @@ def _copies(bench: Bench, cluster: ProgramCluster) -> list[Row]:
 
     def take_snapshot() -> None:
         rds.create_db_cluster_snapshot(DBClusterSnapshotIdentifier="bench", DBClusterIdentifier=cluster.name)
-        until(lambda: _snapshot(rds) == "available", "it is available", DEADLINE_SECONDS, _LOOK_SECONDS)
+        wait_or_raise(
+            lambda: _snapshot(rds) == "available", "it is available", DEADLINE_SECONDS, _LOOK_SECONDS
+        )
 
     def restore(new: ProgramCluster) -> None:
         rds.restore_db_cluster_from_snapshot(
@@ -103,7 +105,7 @@ def _copies(bench: Bench, cluster: ProgramCluster) -> list[Row]:
 
     snapshot = seconds_of(take_snapshot)
     snapshot_disk = _own_files(bench.home.bucket / "snapshots") / MEBIBYTE
-    shares, figures = shares_blocks(data), []
+    shares, figures = supports_reflinks(data), []
     for _ in range(ROUNDS):
         copy = _plain_copy(cluster)
         restored, restoring = made_by(restore)

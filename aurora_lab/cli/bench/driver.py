@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from aurora_lab.cli.bench.region import PASSWORD, USER
 from aurora_lab.cli.bench.sql import GAP_SECONDS, WARM_SECONDS, fail_over, median_gap
-from aurora_lab.emulator.runtime.patience import until, wait_until
+from aurora_lab.emulator.runtime.timeouts import wait_or_raise, wait_until
 from aurora_lab.testing.cluster import ProgramCluster
 from aurora_lab.testing.own_region import way_to
 from aurora_lab.testing.pulse import Pulse, Session, longest_gap
@@ -66,13 +66,8 @@ def _one_gap(cluster: ProgramCluster, how: str) -> float:
 def _client(options: dict[str, Any]) -> None:
     """Write rows until told to stop, then one more; print when each was written."""
     # Imported here: only this process has the driver's threads.
-    from aws_advanced_python_wrapper import (  # type: ignore[import-untyped]  # noqa: PLC0415
-        AwsWrapperConnection,
-        release_resources,
-    )
-    from aws_advanced_python_wrapper.errors import (  # type: ignore[import-untyped]  # noqa: PLC0415
-        FailoverSuccessError,
-    )
+    from aws_advanced_python_wrapper import AwsWrapperConnection, release_resources  # type: ignore[import-untyped]  # noqa: PLC0415
+    from aws_advanced_python_wrapper.errors import FailoverSuccessError  # type: ignore[import-untyped]  # noqa: PLC0415
     from psycopg import Connection  # noqa: PLC0415
 
     connection = AwsWrapperConnection.connect(Connection.connect, **options)
@@ -91,7 +86,7 @@ def _client(options: dict[str, Any]) -> None:
         sys.stdout.flush()
         sys.stdin.readline()
         told = time()
-        until(lambda: pulse.last > told, "it can write again")
+        wait_or_raise(lambda: pulse.last > told, "it can write again")
     sys.stdout.write(json.dumps(pulse.answers) + "\n")
     sys.stdout.flush()
     connection.close()

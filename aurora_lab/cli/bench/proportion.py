@@ -13,8 +13,9 @@ import psutil
 
 from aurora_lab.cli.bench.region import MEBIBYTE, ROUNDS, Row
 from aurora_lab.cli.bench.sql import fail_over
-from aurora_lab.emulator.runtime.patience import until
-from aurora_lab.emulator.runtime.processes import command_line, cpu_seconds, family, setting_argument
+from aurora_lab.emulator.runtime.processes import parse_setting, process_tree, read_command_line
+from aurora_lab.emulator.runtime.resource_usage import cpu_seconds
+from aurora_lab.emulator.runtime.timeouts import wait_or_raise
 from aurora_lab.testing.own_region import info_of
 
 if TYPE_CHECKING:
@@ -62,18 +63,20 @@ def _cost_of_failover(bench: Bench, cluster: ProgramCluster, how: str) -> float:
     (server,) = (each for each in region.children() if _name(each) == resource)
     time.sleep(REST_SECONDS)
     # Nobody here waits for the children of a killed server, so their time is missing from the second count.
-    orphans = family(server)[1:] if how == "killed" else []
-    before = cpu_seconds(each.pid for each in family(region) if each not in orphans)
+    orphans = process_tree(server)[1:] if how == "killed" else []
+    before = cpu_seconds(each.pid for each in process_tree(region) if each not in orphans)
     fail_over(cluster, how)
     # Waiters are held by the region, so they cost it less than asking again and again.
-    until(lambda: not server.is_running(), "the writer has ended", poll=LOOK_SECONDS)
-    until(lambda: _has_failed_over(bench, cluster, old["DBInstanceIdentifier"]), "there is a new writer")
+    wait_or_raise(lambda: not server.is_running(), "the writer has ended", poll_seconds=LOOK_SECONDS)
+    wait_or_raise(
+        lambda: _has_failed_over(bench, cluster, old["DBInstanceIdentifier"]), "there is a new writer"
+    )
     bench.rds.get_waiter("db_instance_available").wait(**old)
-    return cpu_seconds(each.pid for each in family(region)) - before
+    return cpu_seconds(each.pid for each in process_tree(region)) - before
 
 
 def _name(server: psutil.Process) -> str | None:
-    return setting_argument(command_line(server), "cluster_name")
+    return parse_setting(read_command_line(server), "cluster_name")
 
 
 def _has_failed_over(bench: Bench, cluster: ProgramCluster, old: str) -> bool:

@@ -17,7 +17,7 @@ import psycopg
 
 from aurora_lab.cli.bench.region import DEADLINE_SECONDS, PASSWORD, USER, Row, until_answer
 from aurora_lab.cli.bench.sql import Login, failover_gap, login, pgbench, rate, ways
-from aurora_lab.emulator.runtime.ports import free_server_port
+from aurora_lab.emulator.runtime.ports import find_free_port
 from aurora_lab.testing.cluster import ProgramCluster
 from aurora_lab.testing.own_region import aws
 
@@ -123,7 +123,7 @@ def _pgbouncer(server: int, certificates: Path) -> Iterator[int | None]:
     if program is None:
         yield None
         return
-    port = free_server_port()
+    port = find_free_port()
     with tempfile.TemporaryDirectory(prefix="aurora-lab-pgbouncer-") as name:
         folder = Path(name)
         folder.chmod(0o755)

@@ -23,9 +23,9 @@ from rich.text import Text
 
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.runtime import processes
-from aurora_lab.emulator.runtime.environment import for_jupyter
-from aurora_lab.emulator.runtime.patience import until
+from aurora_lab.emulator.runtime import background_tools, processes, resource_usage
+from aurora_lab.emulator.runtime.environment import jupyter_environment
+from aurora_lab.emulator.runtime.timeouts import wait_or_raise
 from aurora_lab.testing.cluster import CLASS, Login, ProgramCluster
 from aurora_lab.testing.own_region import aws, info_of
 
@@ -56,7 +56,7 @@ def until_answer(connect: Callable[[], psycopg.Connection[Any]], in_recovery: st
         except psycopg.OperationalError:
             return False
 
-    until(answers, "a database answers", DEADLINE_SECONDS, 0.005)
+    wait_or_raise(answers, "a database answers", DEADLINE_SECONDS, 0.005)
 
 
 class Bench:
@@ -141,9 +141,11 @@ class Bench:
 
     def _memory_after(self, seconds: float) -> int:
         time.sleep(seconds)
-        family = processes.family(psutil.Process(info_of(self.home).pid))
-        return processes.memory(
-            each.pid for each in family if processes.folder_argument(processes.command_line(each)) is None
+        family = processes.process_tree(psutil.Process(info_of(self.home).pid))
+        return resource_usage.memory_bytes(
+            each.pid
+            for each in family
+            if background_tools.parse_tool_folder(processes.read_command_line(each)) is None
         )
 
     def idle(self, clusters: int, running: int) -> tuple[float, float, float]:
@@ -159,7 +161,7 @@ class Bench:
         region = psutil.Process(info_of(self.home).pid)
 
         def used() -> tuple[float, float]:
-            servers = processes.cpu_seconds(each.pid for each in region.children(recursive=True))
+            servers = resource_usage.cpu_seconds(each.pid for each in region.children(recursive=True))
             return sum(region.cpu_times()[:2]), servers
 
         time.sleep(QUIET_SECONDS)
@@ -174,7 +176,7 @@ class Bench:
         assert info is not None
         manager = KernelManager(kernel_name="python3")
         # ipykernel warns on stderr that a kernel on loopback is not encrypted.
-        environment = {**for_jupyter(os.environ), **self.home.environment(info)}
+        environment = {**jupyter_environment(os.environ), **self.home.environment(info)}
         manager.start_kernel(env=environment, stderr=subprocess.DEVNULL)
         kernel = manager.blocking_client()
         kernel.start_channels()

@@ -20,8 +20,8 @@ import psycopg
 from aurora_lab.cli.bench.region import PASSWORD, USER, Bench, Row
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.endpoints.addresses import Door
-from aurora_lab.emulator.runtime.binaries import client_bin
-from aurora_lab.emulator.runtime.patience import wait_until
+from aurora_lab.emulator.runtime.binaries import client_bin_folder
+from aurora_lab.emulator.runtime.timeouts import wait_until
 from aurora_lab.testing.cluster import ProgramCluster, create
 from aurora_lab.testing.drill.findings import Limits
 from aurora_lab.testing.drill.incidents import INCIDENTS
@@ -160,7 +160,15 @@ def pgbench(where: Login, *options: str) -> str:
         "PGPASSWORD": where.password,
         **where.more,
     }
-    command = [str(client_bin() / "pgbench"), "-h", where.host, "-p", str(where.port), "-U", where.user]
+    command = [
+        str(client_bin_folder() / "pgbench"),
+        "-h",
+        where.host,
+        "-p",
+        str(where.port),
+        "-U",
+        where.user,
+    ]
     result = subprocess.run(
         [*command, *options, "postgres"],
         env=environment,

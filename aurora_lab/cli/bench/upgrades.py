@@ -12,9 +12,9 @@ from aurora_lab.cli.bench.region import Row, seconds_of
 from aurora_lab.cli.bench.sql import gap_of, login, pgbench, ways
 from aurora_lab.emulator.runtime.base import ServerSpec
 from aurora_lab.emulator.runtime.embedded import EmbeddedRuntime
-from aurora_lab.emulator.runtime.patience import until
-from aurora_lab.emulator.runtime.ports import free_server_port
-from aurora_lab.emulator.runtime.versions import binaries_of
+from aurora_lab.emulator.runtime.ports import find_free_port
+from aurora_lab.emulator.runtime.timeouts import wait_or_raise
+from aurora_lab.emulator.runtime.versions import ensure_binaries
 from aurora_lab.testing.cluster import ProgramCluster
 
 if TYPE_CHECKING:
@@ -59,7 +59,7 @@ def _many_tables(bench: Bench) -> Row:
 
     def upgrade() -> None:
         _upgrade(bench, cluster)
-        until(lambda: _is_upgraded(bench, cluster), "it is upgraded", UPGRADE_SECONDS, LOOK_SECONDS)
+        wait_or_raise(lambda: _is_upgraded(bench, cluster), "it is upgraded", UPGRADE_SECONDS, LOOK_SECONDS)
 
     took = seconds_of(upgrade)
     what = f"major upgrade of {TABLES:,} tables, until it is available"
@@ -108,7 +108,9 @@ def _blue_green(bench: Bench) -> float:
     name = cluster.name
     rds.modify_db_cluster(DBClusterIdentifier=name, DBClusterParameterGroupName="logical-17")
     rds.reboot_db_instance(DBInstanceIdentifier=f"{name}-1")
-    until(lambda: _shown_instance(bench, f"{name}-1")["DBInstanceStatus"] == "available", "it has rebooted")
+    wait_or_raise(
+        lambda: _shown_instance(bench, f"{name}-1")["DBInstanceStatus"] == "available", "it has rebooted"
+    )
     made = rds.create_blue_green_deployment(
         BlueGreenDeploymentName="bench",
         Source=_shown(bench, name)["DBClusterArn"],
@@ -121,7 +123,7 @@ def _blue_green(bench: Bench) -> float:
         (found,) = rds.describe_blue_green_deployments(**deployment)["BlueGreenDeployments"]
         return str(found["Status"])
 
-    until(lambda: status() == "AVAILABLE", "the green cluster follows")
+    wait_or_raise(lambda: status() == "AVAILABLE", "the green cluster follows")
     gap = gap_of(
         cluster.connect,
         lambda: rds.switchover_blue_green_deployment(**deployment),
@@ -129,7 +131,9 @@ def _blue_green(bench: Bench) -> float:
         UPGRADE_SECONDS,
     )
     rds.delete_blue_green_deployment(**deployment)
-    until(lambda: not rds.describe_blue_green_deployments()["BlueGreenDeployments"], "the deployment is gone")
+    wait_or_raise(
+        lambda: not rds.describe_blue_green_deployments()["BlueGreenDeployments"], "the deployment is gone"
+    )
     for each in (cluster, ProgramCluster(bench.home, f"{name}-old1", cluster.login)):
         each.delete()
     return gap
@@ -140,30 +144,30 @@ def _by_hand(bench: Bench, cluster: ProgramCluster) -> float:
     name = cluster.name
     shown, instance = _shown(bench, name), _shown_instance(bench, f"{name}-1")
     bench.rds.stop_db_cluster(DBClusterIdentifier=name)
-    until(lambda: _shown(bench, name)["Status"] == "stopped", "the cluster has stopped")
-    old, new = (EmbeddedRuntime(binaries_of(version)) for version in (shown["EngineVersion"], TO))
+    wait_or_raise(lambda: _shown(bench, name)["Status"] == "stopped", "the cluster has stopped")
+    old, new = (EmbeddedRuntime(ensure_binaries(version)) for version in (shown["EngineVersion"], TO))
     folder = bench.home.data / "by-hand"
     new.make_folder(folder)
     source = bench.home.data / "clusters" / shown["DbClusterResourceId"].lower() / "instances"
     old.copy_tree(source / instance["DbiResourceId"].lower(), folder / "old")
     options = ["--username=rdsadmin", "--auth=trust", "--encoding=UTF8", "--no-locale", "--wal-segsize=1"]
     options += ["--locale-provider=builtin", "--builtin-locale=C.UTF-8", "--no-data-checksums"]
-    new.tool(folder, "initdb", "-D", str(folder / "new"), *options)
+    new.run_tool(folder, "initdb", "-D", str(folder / "new"), *options)
     for data, runtime in ((folder / "old", old), (folder / "new", new)):
         runtime.write(data / "postgresql.conf", "fsync = off\nmax_wal_senders = 10\n")
         runtime.write(data / "pg_hba.conf", _TRUST)
     began = time.perf_counter()
-    new.tool(
+    new.run_tool(
         folder,
         "pg_upgrade",
-        f"--old-bindir={new.earlier_programs(shown['EngineVersion'])}",
+        f"--old-bindir={new.old_bindir(shown['EngineVersion'])}",
         f"--old-datadir={folder / 'old'}",
         f"--new-datadir={folder / 'new'}",
         "--username=rdsadmin",
         f"--socketdir={folder}",
         seconds=UPGRADE_SECONDS,
     )
-    server = new.start(ServerSpec("bench-by-hand", folder, folder / "new", free_server_port()))
+    server = new.start(ServerSpec("bench-by-hand", folder, folder / "new", find_free_port()))
     took = time.perf_counter() - began
     server.stop()
     new.remove_tree(folder)

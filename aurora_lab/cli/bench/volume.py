@@ -25,12 +25,12 @@ from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.controlplane.state.region_state import load_identity
 from aurora_lab.emulator.controlplane.store import Store
 from aurora_lab.emulator.dataplane.connections import connect
-from aurora_lab.emulator.dataplane.quorum import NAMES, SYNCHRONOUS
-from aurora_lab.emulator.dataplane.template import Template
-from aurora_lab.emulator.runtime.base import Program, ProgramSpec, Runtime, Server, ServerSpec
-from aurora_lab.emulator.runtime.patience import until
-from aurora_lab.emulator.runtime.ports import free_server_port
-from aurora_lab.emulator.runtime.select import choose
+from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES, QUORUM_COMMIT_STANDBYS
+from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
+from aurora_lab.emulator.runtime.base import BackgroundTool, BackgroundToolSpec, Runtime, Server, ServerSpec
+from aurora_lab.emulator.runtime.ports import find_free_port
+from aurora_lab.emulator.runtime.select import select_runtime
+from aurora_lab.emulator.runtime.timeouts import wait_or_raise
 from aurora_lab.testing.cluster import ProgramCluster
 
 if TYPE_CHECKING:
@@ -122,7 +122,7 @@ class _Runs:
     def _configure(self, text: str, fsync: str) -> None:
         self._configuration.write_text(text, encoding="utf-8")
         self._administrator.execute("SELECT pg_reload_conf()")
-        until(
+        wait_or_raise(
             lambda: self._administrator.execute("SHOW fsync").fetchone() == (fsync,),
             f"the writer takes fsync = {fsync}",
         )
@@ -193,10 +193,10 @@ class ByHand:
 
     def __init__(self, home: Home) -> None:
         self.runtime: Runtime
-        self.runtime, _ = choose("embedded", home.folder)
-        template = Template(self.runtime, home.data / "template")
-        self.data = template.ensure()
-        self.password = template.facts().password
+        self.runtime, _ = select_runtime("embedded", home.folder)
+        template = PostgreSqlTemplate(self.runtime, home.data / "template")
+        self.data = template.ensure_data_dir()
+        self.password = template.metadata().password
         self.folder = home.data / "by-hand"
         self.servers: list[Server] = []
 
@@ -215,7 +215,7 @@ class ByHand:
         self.runtime.make_folder(self.folder)
         ports: list[int] = []
         for _ in range(3):
-            ports.append(free_server_port(ports))
+            ports.append(find_free_port(ports))
         specs = [self._spec(number, port, ports[0]) for number, port in enumerate(ports)]
         threads = [threading.Thread(target=self._copy_and_start, args=(spec,)) for spec in specs]
         for thread in threads:
@@ -224,7 +224,7 @@ class ByHand:
             thread.join()
         with self.connect(0) as writer:
             streaming = "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'"
-            until(
+            wait_or_raise(
                 lambda: writer.execute(streaming).fetchone() == (2,),
                 "the readers started by hand stream",
                 DEADLINE_SECONDS,
@@ -296,7 +296,7 @@ def promote(home: Home) -> float:
 if TYPE_CHECKING:
     from aurora_lab.cli.bench.region import Bench
 
-QUORUM = f"fsync = off\nsynchronous_standby_names = '{SYNCHRONOUS}'\n"
+QUORUM = f"fsync = off\nsynchronous_standby_names = '{QUORUM_COMMIT_STANDBYS}'\n"
 IN_SYNC = "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming' AND flush_lsn = sent_lsn"
 
 
@@ -305,7 +305,7 @@ def stock_commits_per_second(bench: Bench, clients: int) -> tuple[float, float]:
     hand = ByHand(bench.home)
     runtime, root = hand.runtime, hand.folder
     spec = ServerSpec(
-        name=f"{root.parent.name[:8]}-stock", root=root, data=root / "data", port=free_server_port()
+        name=f"{root.parent.name[:8]}-stock", root=root, data=root / "data", port=find_free_port()
     )
     # By default, this role of the template doesn't wait for the copies.
     waits = {"PGOPTIONS": "-c synchronous_commit=on"}
@@ -317,14 +317,14 @@ def stock_commits_per_second(bench: Bench, clients: int) -> tuple[float, float]:
     runtime.write(spec.data / "pg_hba.conf", HBA)
     runtime.write(configuration, QUORUM)
     server = runtime.start(spec)
-    receivers: list[Program] = []
+    receivers: list[BackgroundTool] = []
     try:
-        for name in NAMES:
+        for name in NODE_NAMES:
             runtime.make_folder(root / name)
             command = ("pg_receivewal", f"--dbname={words} application_name={name}", "--synchronous")
             receivers.append(
-                runtime.launch(
-                    ProgramSpec(place=f"az-{name[0]}", root=root, folder=root / name, command=command)
+                runtime.start_background_tool(
+                    BackgroundToolSpec(zone=f"az-{name[0]}", root=root, folder=root / name, command=command)
                 )
             )
         with psycopg.connect(f"{words} dbname=postgres", autocommit=True) as administrator:
@@ -332,9 +332,11 @@ def stock_commits_per_second(bench: Bench, clients: int) -> tuple[float, float]:
             def take(text: str, fsync: str) -> None:
                 configuration.write_text(text, encoding="utf-8")
                 administrator.execute("SELECT pg_reload_conf()")
-                until(lambda: administrator.execute("SHOW fsync").fetchone() == (fsync,), "it has reloaded")
-                until(
-                    lambda: administrator.execute(IN_SYNC).fetchone() == (len(NAMES),),
+                wait_or_raise(
+                    lambda: administrator.execute("SHOW fsync").fetchone() == (fsync,), "it has reloaded"
+                )
+                wait_or_raise(
+                    lambda: administrator.execute(IN_SYNC).fetchone() == (len(NODE_NAMES),),
                     "the copies are in sync",
                 )
 

@@ -19,7 +19,7 @@ from aurora_lab.course.alone import Alone, alone
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import Places
 from aurora_lab.course.plaintext import Runner
-from aurora_lab.emulator.runtime.patience import Patience, crowd
+from aurora_lab.emulator.runtime.timeouts import StallTimeout, load_factor
 
 CELL_SECONDS = 120.0
 READY_SECONDS = 60.0
@@ -65,7 +65,7 @@ def prepare_kernel(session: Session, url: str, name: str, code: Sequence[str]) -
                 cell,
                 store_history=False,
                 stop_on_error=False,
-                timeout=CELL_SECONDS * crowd(),
+                timeout=CELL_SECONDS * load_factor(),
                 output_hook=lambda _message: None,
             )
     except (TimeoutError, RuntimeError) as error:
@@ -79,14 +79,14 @@ def prepare_kernel(session: Session, url: str, name: str, code: Sequence[str]) -
 
 def _wait_until_ready(client: Any) -> None:
     """Wait for a kernel's first answer. Raises RuntimeError."""
-    patience = Patience(READY_SECONDS)
+    patience = StallTimeout(READY_SECONDS)
     while True:
         try:
             client.wait_for_ready(timeout=READY_SECONDS)
             return
         except RuntimeError:
             # On a busy machine, a kernel that's still loading misses a heartbeat, and is taken for dead.
-            if patience.ends():
+            if patience.expired():
                 raise
 
 

@@ -20,8 +20,8 @@ from aurora_lab.cli.typed import say
 from aurora_lab.course.places import HOME_PAGE, Places, find_places, first_open, read_catalog
 from aurora_lab.course.progress import Progress
 from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.runtime.disk import FULL
-from aurora_lab.emulator.runtime.environment import Audience, for_jupyter, replace
+from aurora_lab.emulator.runtime.disk import DISK_FULL_ERRNOS
+from aurora_lab.emulator.runtime.environment import Audience, jupyter_environment, replace_environment
 
 EXERCISE = r"\d\d?\.\d+"
 END = "JupyterLab has ended. The region goes on; stop it with `aurora-lab stop`."
@@ -150,7 +150,7 @@ def enter_session(home: Home, workspace: Path) -> jupyter.Session:
     """Make a JupyterLab session for a workspace, and set its variables in this process's environment."""
     session = jupyter.Session(home.folder / "jupyter", workspace, find_proxy(os.environ))
     own = {**session.environment(), "AURORA_LAB_WORKSPACE": str(workspace)}
-    replace(os.environ, {**for_jupyter(os.environ), **own})
+    replace_environment(os.environ, {**jupyter_environment(os.environ), **own})
     return session
 
 
@@ -168,7 +168,9 @@ def open_workspace(folder: Path | None, course: Path) -> Workspace:
     try:
         report = workspace.refresh(course)
     except OSError as error:
-        why = "the disk is full" if error.errno in FULL else (error.strerror or str(error)).lower()
+        why = (
+            "the disk is full" if error.errno in DISK_FULL_ERRNOS else (error.strerror or str(error)).lower()
+        )
         raise CommandError(
             f"Your folder of notebooks {workspace.folder} cannot be written ({why}). "
             "Choose another with --workspace."

@@ -25,7 +25,7 @@ from aurora_lab.course.places import Places, find_places
 from aurora_lab.course.plaintext import to_notebook
 from aurora_lab.course.progress import Progress
 from aurora_lab.emulator.client.sweeping import sweep
-from aurora_lab.emulator.runtime import owned
+from aurora_lab.emulator.runtime import ownership
 from aurora_lab.grader.confinement import SandboxError
 from aurora_lab.grader.grade import Options, Result
 from aurora_lab.grader.items import BY_CHECKPOINT
@@ -196,7 +196,9 @@ def _grade(path: Path, notebook: Notebook, name: str, options: Options) -> list[
     """The grader's results for a copy with this name: the learner may go on working. Raises CommandError."""
     click.echo(f"Running {harmless(str(path))} in a new region. That can take a few minutes.", err=True)
     sweep()
-    with tempfile.TemporaryDirectory(prefix=owned.prefix("class"), ignore_cleanup_errors=True) as folder:
+    with tempfile.TemporaryDirectory(
+        prefix=ownership.temp_prefix("class"), ignore_cleanup_errors=True
+    ) as folder:
         copy = Path(folder) / name
         copy.write_text(notebooks.dumps(notebook), encoding="utf-8")
         late = "Something ran out of time. Trying again with more, as a grader would."

@@ -58,20 +58,9 @@ def _watch(places: Places, lesson: Lesson, mine: Workspace, text: bool) -> None:
     # Imported after the region's start, since they take a while.
     from aurora_lab.course import notebooks  # noqa: PLC0415
     from aurora_lab.course.checker import Checker, CheckerGoneError  # noqa: PLC0415
-    from aurora_lab.course.loop import (  # noqa: PLC0415
-        Follower,
-        Loop,
-        OutsideLab,
-        Tools,
-    )
-    from aurora_lab.course.plaintext import (  # noqa: PLC0415
-        Runner,
-        to_text,
-    )
-    from aurora_lab.course.progress import (  # noqa: PLC0415
-        LessonRecord,
-        Progress,
-    )
+    from aurora_lab.course.loop import Follower, Loop, OutsideLab, Tools  # noqa: PLC0415
+    from aurora_lab.course.plaintext import Runner, to_text  # noqa: PLC0415
+    from aurora_lab.course.progress import LessonRecord, Progress  # noqa: PLC0415
     from aurora_lab.course.source import read_source, solution  # noqa: PLC0415
 
     home = context.home()

@@ -27,7 +27,7 @@ from aurora_lab.emulator.controlplane.engines.known import engine_of
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from aurora_lab.emulator.endpoints import hosts_file
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from aurora_lab.emulator.runtime.environment import NO_DOTFILES, isolated
+from aurora_lab.emulator.runtime.environment import NO_DOTFILES_VARIABLE, isolated_environment
 from aurora_lab.testing import mysql_client
 
 # Environment changes in each shell's syntax, quoted so that no value can run as a command.
@@ -194,7 +194,7 @@ def psql_command(
         raise CommandError("psql was not found. `aurora-lab doctor` says what to do.")
     environment = enter(home, found, tools, os.environ).apply(os.environ)
     if described in (state.get("dsql") or []) and username == described["master_username"]:
-        with isolated():
+        with isolated_environment():
             environment["PGPASSWORD"] = new_token(host, found.region)
     words = ["-h", host, "-p", str(described["port"]), "-U", username, "-d", dbname, *ctx.meta[WORDS]]
     _run([str(tools / "psql"), *words], environment)
@@ -313,7 +313,9 @@ def _option_file_has_password() -> bool:
         options = Path("~/.my.cnf").expanduser().read_bytes()
     except (OSError, RuntimeError):
         return False
-    return NO_DOTFILES not in os.environ and bool(re.search(rb"(?m)^\s*(password\b|!include)", options))
+    return NO_DOTFILES_VARIABLE not in os.environ and bool(
+        re.search(rb"(?m)^\s*(password\b|!include)", options)
+    )
 
 
 # `hosts`: the endpoints' names for drivers that are not libpq.

@@ -34,7 +34,7 @@ from aurora_lab.emulator.client.environment import inside, program_folders
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.binaries import find_binaries
-from aurora_lab.emulator.runtime.environment import PROXIES, Audience, is_dropped
+from aurora_lab.emulator.runtime.environment import PROXY_VARIABLES, Audience, is_variable_dropped
 
 # The checks of `doctor`: each looks at one thing, changes nothing, and says what to do.
 
@@ -247,7 +247,8 @@ def check_environment(environ: Mapping[str, str]) -> Finding:
     names = sorted(
         name
         for name in environ
-        if is_dropped(name, Audience.SHELL) or name in (*PROXIES, "AWS_ENDPOINT_URL", "AWS_ACCESS_KEY_ID")
+        if is_variable_dropped(name, Audience.SHELL)
+        or name in (*PROXY_VARIABLES, "AWS_ENDPOINT_URL", "AWS_ACCESS_KEY_ID")
     )
     others = f"; {', '.join(names)} may lead elsewhere" if names else ""
     return _note(f"it does not lead to the region{others}", 'To lead it there: eval "$(aurora-lab env)"')
@@ -263,10 +264,10 @@ def _safely(look: Callable[[], Finding]) -> Finding:
 
 def _containers(home: Home) -> tuple[bool, str]:
     """Whether the runtime `auto` would choose containers, and why. Builds no image."""
-    from aurora_lab.emulator.runtime.select import choose  # noqa: PLC0415 - asks the engine
+    from aurora_lab.emulator.runtime.select import select_runtime  # noqa: PLC0415 - asks the engine
 
     try:
-        runtime, reason = choose("auto", home.folder)
+        runtime, reason = select_runtime("auto", home.folder)
     except RuntimeUnavailableError as error:
         return False, str(error)
     runtime.close()

@@ -33,7 +33,7 @@ from aurora_lab.cli.torture.restores import EACH, NEW_BASE, STOPPED, Restore, ki
 from aurora_lab.cli.torture.single_primary import SinglePrimaryArena
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home, default_home
-from aurora_lab.emulator.runtime.patience import wait_until
+from aurora_lab.emulator.runtime.timeouts import wait_until
 from aurora_lab.testing.cluster import READY_SECONDS
 
 T = TypeVar("T")

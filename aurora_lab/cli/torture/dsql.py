@@ -52,7 +52,7 @@ class DsqlArena(SinglePrimaryArena):
         return False
 
     def server_ports(self) -> dict[str, int]:
-        for _, data in list(processes.main_processes(self.home.data.resolve())):
+        for _, data in list(processes.find_postmasters(self.home.data.resolve())):
             if data.name == server_name(self.identifier) and (found := processes.read_pid_file(data)):
                 return {CLUSTER: found.port}
         return {}

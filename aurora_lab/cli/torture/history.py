@@ -26,7 +26,7 @@ from itertools import islice
 from time import monotonic
 from typing import NamedTuple
 
-from aurora_lab.emulator.runtime.patience import crowd
+from aurora_lab.emulator.runtime.timeouts import load_factor
 
 CLOSED_SECONDS = 60.0
 STALE_SECONDS = 10.0
@@ -126,7 +126,7 @@ class History:
             now = monotonic()
             passed, self._looked = now - self._looked, now
             seen = min(passed, GLANCE_SECONDS)
-            self._seconds += seen / crowd() + passed - seen
+            self._seconds += seen / load_factor() + passed - seen
             return self._seconds
 
     def end(self) -> None:

@@ -39,9 +39,9 @@ from botocore.exceptions import BotoCoreError, ClientError
 
 from aurora_lab.cli.torture.region import CLUSTER, LOOK_SECONDS, UNANSWERED, Arena, stands
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.dataplane.quorum import NAMES, READ_QUORUM
-from aurora_lab.emulator.runtime.patience import until, wait_until
+from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES, READ_QUORUM
 from aurora_lab.emulator.runtime.processes import freeze
+from aurora_lab.emulator.runtime.timeouts import wait_or_raise, wait_until
 from aurora_lab.testing.cluster import READY_SECONDS
 
 SLOW_REBOOT = "slow reboot"
@@ -56,7 +56,7 @@ SWAPS = {"one of four": READ_QUORUM - 1, "left behind": READ_QUORUM}
 """The storage nodes that are away first."""
 NODES = {"node": 1, "pause": 1, "az": 2}
 """The storage nodes that a fault takes away."""
-MOST_AWAY = len(NAMES) - READ_QUORUM
+MOST_AWAY = len(NODE_NAMES) - READ_QUORUM
 """An AZ and one more."""
 IN_SYNC_SECONDS = 120.0
 """Long, because storage nodes have no writer to follow during an upgrade."""
@@ -176,7 +176,7 @@ class Nemesis:
             return False
         if kind == "az":
             return self._away("az", self._random.choice(self._arena.zones()), "kill")
-        return self._away("storage-node", self._random.choice(NAMES), "kill" if kind == "node" else kind)
+        return self._away("storage-node", self._random.choice(NODE_NAMES), "kill" if kind == "node" else kind)
 
     def _reboot(self) -> bool:
         """Reboot the writer, and halt its new server for a while."""
@@ -186,7 +186,9 @@ class Nemesis:
         arena.rds.reboot_db_instance(DBInstanceIdentifier=writer)
         arena.until(lambda: all(map(stands, before)), "the writer stops for its reboot")
         # It must be caught before it accepts connections.
-        until(lambda: arena.processes(writer), "the writer starts again", READY_SECONDS, poll=0.0)
+        wait_or_raise(
+            lambda: arena.processes(writer), "the writer starts again", READY_SECONDS, poll_seconds=0.0
+        )
         for process in arena.processes(writer):
             self._stuck += freeze(process)
         self._pause(*REBOOT_SECONDS)
@@ -210,8 +212,8 @@ class Nemesis:
         """Kill `count` storage nodes; then bring them back, kill three others, and kill the writer."""
         arena = self._arena
         zone = self._random.choice("abc")
-        first = [node for node in NAMES if node[0] == zone]
-        others = [node for node in NAMES if node[0] != zone]
+        first = [node for node in NODE_NAMES if node[0] == zone]
+        others = [node for node in NODE_NAMES if node[0] != zone]
         self._random.shuffle(others)
         first, others = [*first, *others][:count], [*first, *others][count:]
         for node in first:

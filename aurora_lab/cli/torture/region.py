@@ -18,14 +18,14 @@ from psycopg import sql
 
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
-from aurora_lab.emulator.dataplane.quorum import NAMES
+from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from aurora_lab.emulator.runtime.processes import (
-    alive,
-    command_line,
-    command_lines,
-    frozen,
-    main_processes,
-    wait_gone,
+    find_postmasters,
+    is_alive,
+    is_frozen,
+    read_command_line,
+    scan_command_lines,
+    wait_for_exit,
 )
 from aurora_lab.testing.cluster import Login, ProgramCluster
 from aurora_lab.testing.own_region import info_of, new_home, remove_home
@@ -165,13 +165,13 @@ class Arena(ProgramCluster):
         """The running main processes of instances and storage nodes."""
         ends: list[str] = []
         for name in names:
-            if name in NAMES:
+            if name in NODE_NAMES:
                 ends.append(f"/{self._resources[CLUSTER]}/volume/nodes/{name}")
             else:
                 # The writer of Aurora MySQL doesn't work in a folder of its own, but has its name.
                 ends += [f"/{self._resources[name]}", f"aurora-server-id={name}"]
         found = []
-        for pid, command in command_lines(str(self.home.data.resolve())):
+        for pid, command in scan_command_lines(str(self.home.data.resolve())):
             if Path(command[0]).name in PROGRAMS and any(word.endswith(tuple(ends)) for word in command):
                 with contextlib.suppress(psutil.Error):
                     found.append(psutil.Process(pid))
@@ -181,7 +181,7 @@ class Arena(ProgramCluster):
         """The instances and the storage nodes of an AZ."""
         with contextlib.suppress(client.RegionError):
             there = [item["id"] for item in self.status()["instances"] if item["az"] == zone]
-            return [*there, *(node for node in NAMES if zone.endswith(node[0]))]
+            return [*there, *(node for node in NODE_NAMES if zone.endswith(node[0]))]
         return []
 
     def kill_region(self) -> bool:
@@ -189,7 +189,7 @@ class Arena(ProgramCluster):
         with contextlib.suppress(psutil.NoSuchProcess):
             process = psutil.Process(self.info.pid)
             process.kill()
-            return wait_gone(process, 10.0)
+            return wait_for_exit(process, 10.0)
         return False
 
     def kill_everything(self) -> int:
@@ -202,15 +202,17 @@ class Arena(ProgramCluster):
             with contextlib.suppress(psutil.NoSuchProcess):
                 process.kill()
         for process in doomed:
-            wait_gone(process, 10.0)
+            wait_for_exit(process, 10.0)
         return len({process.pid for process in doomed})
 
     def receivers(self) -> list[psutil.Process]:
         """The processes with which the readers receive the log."""
         found = []
-        for main, _ in main_processes(self.home.data):
+        for main, _ in find_postmasters(self.home.data):
             with contextlib.suppress(psutil.Error):
-                found += [each for each in main.children() if "walreceiver" in " ".join(command_line(each))]
+                found += [
+                    each for each in main.children() if "walreceiver" in " ".join(read_command_line(each))
+                ]
         return found
 
     def stick(self) -> list[psutil.Process]:
@@ -227,7 +229,7 @@ class Arena(ProgramCluster):
         """Processes that work in the home, or on files in it."""
         below = (str(self.home.data.resolve()), str(self.home.folder.resolve()))
         found = []
-        for pid, command in command_lines():
+        for pid, command in scan_command_lines():
             if pid == os.getpid():
                 continue
             with contextlib.suppress(psutil.Error, OSError):
@@ -239,7 +241,7 @@ class Arena(ProgramCluster):
 
 def stands(process: psutil.Process) -> bool:
     """Whether a process has ended, or does nothing."""
-    return not alive(process) or frozen(process)
+    return not is_alive(process) or is_frozen(process)
 
 
 @contextmanager

@@ -19,7 +19,7 @@ import psutil
 from aurora_lab.cli.torture.region import SCALE, Arena, stands
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.dataplane import wal
-from aurora_lab.emulator.dataplane.archive import MOST_LOG_BYTES
+from aurora_lab.emulator.dataplane.wal_archive import MAX_ARCHIVE_BYTES
 from aurora_lab.emulator.runtime import processes
 from aurora_lab.testing.pulse import Pulse, Session
 
@@ -67,9 +67,9 @@ class SinglePrimaryArena(Arena, ABC):
     def processes(self, *names: str) -> list[psutil.Process]:
         ports = {str(port) for name, port in self.server_ports().items() if name in names}
         found = []
-        for main, _ in processes.main_processes(self.home.data.resolve()):
+        for main, _ in processes.find_postmasters(self.home.data.resolve()):
             with contextlib.suppress(psutil.Error):
-                if ports.intersection(processes.command_line(main)) and not stands(main):
+                if ports.intersection(processes.read_command_line(main)) and not stands(main):
                     found.append(main)
         return found
 
@@ -77,7 +77,7 @@ class SinglePrimaryArena(Arena, ABC):
         """Kill a server that the region's faults have no name for. Returns whether it ran."""
         running = self.processes(name)
         for main in running:
-            processes.kill(main, Path(main.cwd()))
+            processes.kill_server(main, Path(main.cwd()))
         return bool(running)
 
     def unflushed_files(self) -> list[Path]:
@@ -117,7 +117,7 @@ class SinglePrimaryArena(Arena, ABC):
         expired = before[0]["at"] < time() - RETENTION_DAYS * 86_400 / SCALE
         if expired:
             return
-        if after.get("end_lsn", 0) - wal.segment_start(before[0]["first_log"]) <= MOST_LOG_BYTES:
+        if after.get("end_lsn", 0) - wal.segment_start(before[0]["first_log"]) <= MAX_ARCHIVE_BYTES:
             violations.append("the restore window has shrunk, though the backup wasn't full: WAL was lost")
             return
         try:

@@ -53,7 +53,7 @@ from aurora_lab.course.real_aws.things import (
     person,
 )
 from aurora_lab.emulator.controlplane.home import RegionInfo
-from aurora_lab.emulator.runtime.patience import Patience
+from aurora_lab.emulator.runtime.timeouts import StallTimeout
 from aurora_lab.models.price_book import PriceBook, book_from_price_list, price_book
 
 ENGINE = "aurora-postgresql"
@@ -258,7 +258,7 @@ class RealAws:
 
         Just after a rotation was requested, the status may still be `active`: pass the former version as `other_than`.
         """
-        timeout = Patience(seconds)
+        timeout = StallTimeout(seconds)
         secrets = self._client("secretsmanager")
         while True:
             with in_one_sentence():
@@ -275,7 +275,7 @@ class RealAws:
                     f"The secret of {cluster} is impaired: RDS has lost access to it or to its KMS key, and can't "
                     "rotate it."
                 )
-            if timeout.ends():
+            if timeout.expired():
                 state = "has no new version" if status == "active" else f"is still {status}"
                 raise RealAwsError(
                     f"After {seconds:g} s the secret of {cluster} {state}: run the cell again."

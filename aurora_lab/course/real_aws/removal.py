@@ -17,7 +17,7 @@ from botocore.exceptions import ConnectionError as ClientConnectionError
 from aurora_lab.course.real_aws.plan import CLUSTER, ENDPOINT, GLOBAL, GROUPS, INSTANCE, KINDS, Kind, together
 from aurora_lab.course.real_aws.session import CredentialsError, RealAwsError, explained
 from aurora_lab.course.real_aws.things import Found, Thing, find_things
-from aurora_lab.emulator.runtime.patience import Patience
+from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 SECONDS = 1800.0
 """How long nothing may move in a removal."""
@@ -72,19 +72,19 @@ class Removal:
 
         Raises RealAwsError where something stays, CredentialsError.
         """
-        patience = Patience(seconds)
+        patience = StallTimeout(seconds)
         left = list(agreed)
         while left:
             failed = False
             try:
                 left = self._still_there(agreed)
                 todo = [thing for thing in left if thing.key not in self._stuck]
-                if not todo or patience.ends(frozenset((thing.key, thing.status) for thing in left)):
+                if not todo or patience.expired(frozenset((thing.key, thing.status) for thing in left)):
                     break
                 for region in {thing.region: None for thing in todo}:
                     failed |= self._round([thing for thing in todo if thing.region == region])
             except (BotoCoreError, ClientError) as error:
-                if not passing(error) or patience.ends():
+                if not passing(error) or patience.expired():
                     raise self._cut_short(left, error) from error
                 self._once(f"{explained(error)} This goes on by itself.")
                 failed = True

@@ -14,7 +14,7 @@ from typing import Any
 from aurora_lab.course.real_aws.cells import to_stdout
 from aurora_lab.course.scenarios.cluster import Document, LabCluster
 from aurora_lab.course.waiting import left_after
-from aurora_lab.emulator.runtime.patience import Patience
+from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 SMALLEST = 0.5
 """ACUs."""
@@ -157,7 +157,7 @@ class ScalingCluster(LabCluster):
         """
         seen, calm, minute, alarms = list[Moment](), 0, 0.0, dict[str, Document]()
         begun, length = time.monotonic(), max(1.0, self._minute)  # an alarm looks once a second at most
-        patience = Patience(WATCH_SECONDS)
+        patience = StallTimeout(WATCH_SECONDS)
         while True:
             there = self.readers()
             codes = [item["StatusCode"] for item in self.activities()]
@@ -169,7 +169,7 @@ class ScalingCluster(LabCluster):
             seen.append(Moment(minute, len(there), average, ringing))
             calm = calm + 1 if len(there) == number and not working else 0
             over = minute >= minutes and not working
-            if calm == CALM_LOOKS or patience.ends(f"{[*there]} {codes} {ringing}") or over:
+            if calm == CALM_LOOKS or patience.expired(f"{[*there]} {codes} {ringing}") or over:
                 break
             time.sleep(LOOK_SECONDS)
         _draw_readers(seen, alarms["High"]["Threshold"] if "High" in alarms else None)

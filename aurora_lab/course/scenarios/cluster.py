@@ -14,7 +14,7 @@ from typing import Any
 from aurora_lab.course.real_aws.cells import to_stdout
 from aurora_lab.course.scenarios.errands import CREATE_SECONDS, wait_until_available
 from aurora_lab.course.waiting import insist, left_after, signs_of, wait_while
-from aurora_lab.emulator.runtime.patience import Patience
+from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 # What `lab.cluster(...)` does for a cluster in a global database: wait until it follows, and take it out again.
 
@@ -254,12 +254,12 @@ class LabCluster:
         """Wait until the cluster's status begins with this, or nothing moves for a minute. Returns the status."""
         now = self.about()["Status"]
         to_stdout(f"{self.name} is {now}. Waiting until it's {status} ...")
-        resting = Patience(REST_SECONDS)
+        resting = StallTimeout(REST_SECONDS)
 
         def still() -> str:
             nonlocal now
             now = self.about()["Status"]
-            stays = resting.ends(now) and now in RESTING
+            stays = resting.expired(now) and now in RESTING
             return "" if now.startswith(status) or stays else f"{self.name} is {now}."
 
         left_after(still, STATUS_SECONDS, signs_of(self.rds, self.name))

@@ -22,7 +22,7 @@ from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError, RegionTroubleError
 from aurora_lab.emulator.client.launchers import lead_to_mysql
 from aurora_lab.emulator.controlplane.home import Home, default_home
-from aurora_lab.emulator.runtime.patience import Patience
+from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 if TYPE_CHECKING:
     from psycopg import Connection
@@ -145,7 +145,7 @@ class Errands:
             to_stdout(f"No order was taken. {problem}")
             return None
         event = half_way or ((lambda: self._fault(*fault.split())) if fault else None)
-        longest, since, trying = 0.0, time.monotonic(), Patience(patience)
+        longest, since, trying = 0.0, time.monotonic(), StallTimeout(patience)
         with ExitStack() as register:
             session: Connection[Any] | None = None
             trouble: Thread | None = None
@@ -166,13 +166,13 @@ class Errands:
                         break
                     except psycopg.Error as error:
                         session = None
-                        if trying.ends(str(error)):
+                        if trying.expired(str(error)):
                             waited = time.monotonic() - since
                             to_stdout(f"Nobody took order {number} for {waited:.1f} s. {error}")
                             return None
                         time.sleep(0.1)
                 longest, since = max(longest, time.monotonic() - since), time.monotonic()
-                trying = Patience(patience)
+                trying = StallTimeout(patience)
                 # A command may take seconds to begin what it is for: then customers come more slowly.
                 time.sleep(0.1 if trouble and trouble.is_alive() else 0.01)
         shop = host.partition(".")[0]

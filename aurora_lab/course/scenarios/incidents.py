@@ -17,7 +17,7 @@ from aurora_lab.course.waiting import left_after, signs_of
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.controlplane.lab_api.fault_words import ACTIONS, DEFAULT_ACTIONS, asked, sentence
-from aurora_lab.emulator.runtime.patience import Patience
+from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 HEAD_START = 0.5
 """Seconds before an incident, in which all is well."""
@@ -132,9 +132,9 @@ class WatchedCluster(LabCluster):
         trouble = Timer(HEAD_START, incident)
         trouble.daemon = True
         trouble.start()
-        quiet_until, patience = begun + QUIET_SECONDS, Patience(HEAD_START + TROUBLED_SECONDS)
+        quiet_until, patience = begun + QUIET_SECONDS, StallTimeout(HEAD_START + TROUBLED_SECONDS)
         signs = signs_of(self.rds, self.name)
-        patience.ends(signs())
+        patience.expired(signs())
         while calm < CALM_TRIES:
             if not failed and (now := time.monotonic()) >= quiet_until:
                 if not trouble.is_alive() and self.about()["Status"] == "available":
@@ -145,7 +145,7 @@ class WatchedCluster(LabCluster):
             tries.append((time.monotonic() - begun, error))
             calm = calm + 1 if failed and not error else 0
             # Only then is the cluster looked at: the client would feel it.
-            if patience.ends((error, calm)) and patience.ends(signs()):
+            if patience.expired((error, calm)) and patience.expired(signs()):
                 break
             time.sleep(PAUSE)
         client.close()

@@ -19,7 +19,7 @@ from aurora_lab.course.scenarios.incidents import cause
 from aurora_lab.course.waiting import insist
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home, default_home
-from aurora_lab.emulator.runtime.patience import wait_until
+from aurora_lab.emulator.runtime.timeouts import wait_until
 
 Sell = Callable[[str, str], int]
 """The lesson's `sell(host, fan)`, which returns the seat."""

@@ -12,7 +12,7 @@ from typing import Any
 
 from aurora_lab.course.real_aws.cells import to_stdout, to_stdout_again
 from aurora_lab.course.scenarios.replays import keep_for_replay, steps
-from aurora_lab.emulator.runtime.patience import Patience
+from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 Sale = Callable[[Any, str], object]
 Sell = Callable[[Any, Sale, str], object]
@@ -136,7 +136,7 @@ def rehearse(sell: Sell, sale: Sale, connect: Callable[..., Any]) -> dict[str, A
     to_stdout("First, a rival buys the seat at the last moment, up to five times:")
     failed: tuple[int, str] | None = None
     held = done = 0
-    patience = Patience(ALL_SECONDS)
+    patience = StallTimeout(ALL_SECONDS)
     with connect(autocommit=True) as session:
         for statement in FORGET:  # of one that was interrupted
             session.execute(statement)
@@ -147,7 +147,7 @@ def rehearse(sell: Sell, sale: Sale, connect: Callable[..., Any]) -> dict[str, A
             if wrong:
                 failed = failed or (seed, wrong)
             to_stdout_again(f"{held} of {done} held.")
-            if patience.ends():
+            if patience.expired():
                 break
         hidden = rehearsal.hides_errors()
     to_stdout("")

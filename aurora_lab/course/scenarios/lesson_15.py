@@ -21,7 +21,7 @@ from aurora_lab.course.scenarios.incidents import (
     WatchedCluster,
 )
 from aurora_lab.course.waiting import signs_of, wait_while
-from aurora_lab.emulator.runtime.patience import Patience
+from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 CHANGE_SECONDS = 110.0
 """How long nothing may move while the cluster is changed, and while `deployment` waits."""
@@ -102,7 +102,7 @@ class UpgradedCluster(WatchedCluster):
         client = PlainClient(
             lambda: psycopg.connect(host=host, autocommit=True, connect_timeout=5), SCAN, belt
         )
-        begun, calm, patience = time.monotonic() + HEAD_START, 0, Patience(REST_SECONDS)
+        begun, calm, patience = time.monotonic() + HEAD_START, 0, StallTimeout(REST_SECONDS)
         with ThreadPoolExecutor(1) as background:
             changing = background.submit(self._through, change)
             while calm < CALM_TRIES:
@@ -110,7 +110,7 @@ class UpgradedCluster(WatchedCluster):
                 tries.append((time.monotonic() - begun, error))
                 calm = calm + 1 if changing.done() and not error else 0
                 # The change gives up by itself. After that, the belt has to run again.
-                if patience.ends((changing.done(), error, calm)) and changing.done():
+                if patience.expired((changing.done(), error, calm)) and changing.done():
                     break
                 time.sleep(PAUSE)
         client.close()
@@ -150,7 +150,7 @@ class UpgradedCluster(WatchedCluster):
 
         With a status, as AVAILABLE, it waits for that; with `gone`, until there is none. Says what is being done.
         """
-        said, patience = "", Patience(CHANGE_SECONDS)
+        said, patience = "", StallTimeout(CHANGE_SECONDS)
         while True:
             found = self._deployment()
             status = found.get("Status", GONE)
@@ -162,7 +162,7 @@ class UpgradedCluster(WatchedCluster):
             if status == until:
                 return found
             patience.seconds = CHANGE_SECONDS if status in PASSING else min(REST_SECONDS, CHANGE_SECONDS)
-            if patience.ends(f"{status} {found.get('Tasks')}") or status in ENDS:
+            if patience.expired(f"{status} {found.get('Tasks')}") or status in ENDS:
                 longer = f'To wait longer: deployment = {self.name}.deployment("{until}")'
                 to_stdout(f"It isn't {until}. {found.get('StatusDetails') or longer}")
                 return found

@@ -19,7 +19,7 @@ from aurora_lab.course.real_aws.cells import to_stdout
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.incidents import short
 from aurora_lab.course.waiting import wait_while
-from aurora_lab.emulator.runtime.patience import Patience, crowd, wait_until
+from aurora_lab.emulator.runtime.timeouts import StallTimeout, load_factor, wait_until
 
 RINGS_SECONDS = 8.0
 """Until somebody calls. Performance Insights samples once a second, so a shorter plot would say little."""
@@ -67,7 +67,7 @@ class OnCallCluster(LabCluster):
         begun = time.monotonic()
         ended = wait_until(lambda: not forgetful.is_alive(), NIGHT_SECONDS, 0.05)
         stood_still = time.monotonic() - begun
-        time.sleep(COMPLAINT_SECONDS * crowd())
+        time.sleep(COMPLAINT_SECONDS * load_factor())
         self.ask("update incidents set ended_by = %s", forgetful.error)
         if ended:
             to_stdout(f"After {stood_still:.0f} seconds, they're selling again. PostgreSQL says:")
@@ -239,8 +239,8 @@ class Program(Thread):
 
     def run(self) -> None:
         """Work, and after an error connect again."""
-        complaint, patience = "", Patience(self.gives_up)
-        while not (self.told.is_set() or patience.ends(complaint)):
+        complaint, patience = "", StallTimeout(self.gives_up)
+        while not (self.told.is_set() or patience.expired(complaint)):
             try:
                 with self._connect() as session:
                     if complaint:
@@ -249,7 +249,7 @@ class Program(Thread):
                     try:
                         self._go_on(session)
                     finally:
-                        patience = Patience(self.gives_up)
+                        patience = StallTimeout(self.gives_up)
             except Exception as problem:  # a learner's own function may be at work
                 complaint = self.error = short(problem)
                 if not self.stays:
@@ -294,7 +294,7 @@ def stop(programs: Iterable[Program], hang_up: Callable[[], object]) -> None:
     def left() -> int:
         return sum(each.is_alive() for each in found)
 
-    wait_until(lambda: not left(), STOP_SECONDS, sign=left)
+    wait_until(lambda: not left(), STOP_SECONDS, progress=left)
 
 
 # The pizzeria's tables, its programs, and their database users.

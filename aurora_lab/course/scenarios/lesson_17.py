@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 from aurora_lab.course.real_aws.cells import to_stdout
 from aurora_lab.course.scenarios.incidents import WatchedCluster, short
 from aurora_lab.course.waiting import left_after
-from aurora_lab.emulator.runtime.patience import wait_until
+from aurora_lab.emulator.runtime.timeouts import wait_until
 
 LOTS = 5000
 BIDDERS, PUNCTUAL = 30, 25

@@ -14,7 +14,7 @@ from typing import Any
 from aurora_lab.course.real_aws.cells import to_stdout
 from aurora_lab.course.scenarios.incidents import WatchedCluster
 from aurora_lab.course.scenarios.trials import CALL_SECONDS, called
-from aurora_lab.emulator.runtime.patience import wait_until
+from aurora_lab.emulator.runtime.timeouts import wait_until
 
 GRADES = "(1,1,81),(2,1,74),(3,2,95),(4,2,88),(5,3,67),(6,3,79),(7,4,90),(8,4,85)"
 DUMP = f"""\

@@ -18,8 +18,8 @@ from rich.console import Console
 
 from aurora_lab.course.real_aws.cells import to_stdout
 from aurora_lab.course.scenarios.trials import RandomCuts, RelayedCluster, relay_to
-from aurora_lab.emulator.runtime import owned
-from aurora_lab.emulator.runtime.patience import until
+from aurora_lab.emulator.runtime import ownership
+from aurora_lab.emulator.runtime.timeouts import wait_or_raise
 from aurora_lab.testing.cluster import READY_SECONDS, ProgramCluster
 from aurora_lab.testing.drill import report
 from aurora_lab.testing.drill.findings import Limits
@@ -68,7 +68,7 @@ class LearnersCluster(ProgramCluster):
 
     def wait(self, seconds: float = READY_SECONDS) -> None:
         """Wait until there's a writer. Nobody has to sit and watch the old one come back. Raises TimeoutError."""
-        until(self._has_writer, f"{self.name} has a writer", seconds)
+        wait_or_raise(self._has_writer, f"{self.name} has a writer", seconds)
 
     def _has_writer(self) -> bool:
         shown = self.status()
@@ -87,7 +87,7 @@ def send_through(
     """
     if not cluster.is_well():
         to_stdout(f"Waiting until all of {cluster.name} is back.")
-        until(cluster.is_well, f"all of {cluster.name} is back", READY_SECONDS)
+        wait_or_raise(cluster.is_well, f"all of {cluster.name} is back", READY_SECONDS)
     patience = 1.0 if info_of(cluster.home).token else FOR_GRADERS
     began = time.monotonic()
     with ExitStack() as stack:
@@ -96,7 +96,8 @@ def send_through(
         variables = environment(seen, os.environ)
         way = stack.enter_context(found_by_name(seen.addresses(), variables))
         file = Path(
-            stack.enter_context(tempfile.TemporaryDirectory(prefix=owned.prefix("drill"))), "program.py"
+            stack.enter_context(tempfile.TemporaryDirectory(prefix=ownership.temp_prefix("drill"))),
+            "program.py",
         )
         # The cell's first line was ours: errors name the lines that the learner sees.
         file.write_text(f"\n{program}", encoding="utf-8")

@@ -20,7 +20,7 @@ from aurora_lab.course.real_aws.cells import to_stdout, to_stdout_again
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.incidents import short
 from aurora_lab.course.scenarios.replays import keep_for_replay, steps
-from aurora_lab.emulator.runtime.patience import Patience, wait_until
+from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_until
 from aurora_lab.testing.cluster import ProgramCluster
 from aurora_lab.testing.cut_relay import ANSWERED, LOCAL, UNTOLD, CutRelay, cuts
 from aurora_lab.testing.drill import evidence, triggers
@@ -110,7 +110,7 @@ class TriedCluster(LabCluster):
             if not calm.held:
                 to_stdout(f"Even before that, {calm.end}.{calm.said}")
                 return
-            patience = Patience(TRIALS_SECONDS)
+            patience = StallTimeout(TRIALS_SECONDS)
             for seed in seeds:
                 ended = run.once(seed, began)
                 if ended.slow:
@@ -119,7 +119,7 @@ class TriedCluster(LabCluster):
                 if not ended.held:
                     failed = failed or (seed, ended)
                 to_stdout_again(f"{held} of {done} held.")
-                if ended.stuck or patience.ends():
+                if ended.stuck or patience.expired():
                     break
         to_stdout("" if done else "It waits so long before it tries again that nobody can say how it ends.")
         if failed:
@@ -285,7 +285,7 @@ class RandomCuts:
             str(row[0]) for row in triggers.ask(cluster, writer, NEWEST)
         )
         ((since,),) = triggers.ask(cluster, writer, LAST)
-        patience = Patience(ALL_SECONDS)
+        patience = StallTimeout(ALL_SECONDS)
         for seed in self._seeds:
             self._relay.arm(cuts(seed, STATEMENTS))
             goes_on = self._goes_on()
@@ -294,7 +294,7 @@ class RandomCuts:
             self.came_through[seed] = goes_on and not twice and not self._left_out(scene, writer, since)
             held = sum(self.came_through.values())
             to_stdout_again(f"       {held} of {len(self.came_through)} held.")
-            if not self.came_through[seed] or patience.ends():
+            if not self.came_through[seed] or patience.expired():
                 break
         to_stdout("")
         yield
@@ -312,8 +312,8 @@ class RandomCuts:
 
     def _goes_on(self) -> bool:
         """Wait until the program's statements are answered again; False if they aren't in time."""
-        patience = Patience(self._patience)
-        while self._program.exit_code is None and not patience.ends():
+        patience = StallTimeout(self._patience)
+        while self._program.exit_code is None and not patience.expired():
             if self._relay.done and self._relay.told[-CALM:] == [ANSWERED] * CALM:
                 return True
             time.sleep(LOOK_SECONDS)

@@ -18,7 +18,7 @@ from aurora_lab.course.shift.page import clock
 from aurora_lab.course.shift.record import Answer, Night, Outcome, heard
 from aurora_lab.course.shift.shop import LATELY_SECONDS, Shop
 from aurora_lab.course.shift.staff import PRICE, Clerk
-from aurora_lab.emulator.runtime.patience import Patience
+from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 LOOK_SECONDS = 0.2
 CLOSED_SECONDS = 3.0
@@ -158,8 +158,8 @@ class Duty:
 
     def _until_felt(self) -> None:
         """Wait until somebody has reason to call."""
-        patience = Patience(FELT_SECONDS)
-        while self.shop.sells() and not patience.ends():
+        patience = StallTimeout(FELT_SECONDS)
+        while self.shop.sells() and not patience.expired():
             self._pass(time.monotonic() + LOOK_SECONDS)
 
     def _until_fixed(self, until: float) -> float | None:

@@ -18,7 +18,7 @@ from aurora_lab.course.shift import staff
 from aurora_lab.course.shift.staff import Clerk, Seller
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.runtime.patience import Patience, until
+from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_or_raise
 from aurora_lab.testing.cluster import CLASS, Login, ProgramCluster, create
 from aurora_lab.testing.own_region import aws
 
@@ -129,12 +129,12 @@ class Shop:
 
     def ask(self, sql: str, *values: Any, on: str = "") -> list[list[Any]]:
         """Run a statement as the administrator, who always gets in: by default on the writer."""
-        patience = Patience(READY_SECONDS)
+        patience = StallTimeout(READY_SECONDS)
         while True:
             try:
                 return self.cluster.administrate(on or self.writer(), sql, *values)
             except (RegionError, StopIteration) as error:  # without a cluster, it's a LookupError
-                if not PASSING.match(str(error)) or patience.ends(str(error)):
+                if not PASSING.match(str(error)) or patience.expired(str(error)):
                     raise
                 time.sleep(0.1)
 
@@ -249,7 +249,7 @@ class Shop:
             except (RegionError, StopIteration):
                 return False
 
-        until(now, what, READY_SECONDS, 0.1, self._signs)
+        wait_or_raise(now, what, READY_SECONDS, 0.1, self._signs)
 
     def _signs(self) -> Hashable:
         """What changes while all come back: the instances, and how many of the sellers are at work."""
@@ -301,7 +301,7 @@ def new_cluster(home: Home) -> ProgramCluster:
     if found and found[0]["Status"] == "stopped":  # it can't be deleted like that
         rds.start_db_cluster(DBClusterIdentifier=CLUSTER)
         old = ProgramCluster(home, CLUSTER, Login("", ""))
-        until(lambda: old.status()["status"] == "available", f"the old {CLUSTER} is available")
+        wait_or_raise(lambda: old.status()["status"] == "available", f"the old {CLUSTER} is available")
     LabCluster(CLUSTER, None, lambda: 0.5).delete()
     made = create(home, CLUSTER, 1, database=DATABASE, tags=[TAG])
     for name in (made.roles()[0], *made.roles()[1]):

@@ -25,10 +25,10 @@ from aurora_lab.emulator.controlplane.home import TOKEN_HEADER, Home, RegionInfo
 from aurora_lab.emulator.controlplane.orphans import end_servers
 from aurora_lab.emulator.controlplane.release import code
 from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
-from aurora_lab.emulator.runtime.building import own_folder
-from aurora_lab.emulator.runtime.environment import PYTHON, internal
-from aurora_lab.emulator.runtime.patience import Patience, wait_until
-from aurora_lab.emulator.runtime.processes import alive
+from aurora_lab.emulator.runtime.environment import PYTHON_COMMAND, internal_environment
+from aurora_lab.emulator.runtime.package_cache import cache_folder
+from aurora_lab.emulator.runtime.processes import is_alive
+from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_until
 
 START_SECONDS = 180.0
 """How long nothing may move while a region starts, which may have to fetch PostgreSQL first."""
@@ -144,14 +144,14 @@ def start(
 
     `templates` holds the cluster template where others use it, too; see `Region`. `launcher` starts the process.
     """
-    patience = Patience(START_SECONDS)
+    patience = StallTimeout(START_SECONDS)
     try:
         home.close_to_others()
     except OSError as error:
         raise RegionError(
             f"The home {home.folder} cannot be made ({error.strerror}). Choose another one with --home."
         ) from error
-    while not patience.ends(_fetched()):
+    while not patience.expired(_fetched()):
         try:
             info = running(home)
         except SilentRegionError as error:
@@ -198,7 +198,7 @@ def stop(home: Home) -> bool:
 
 def _has_ended(process: psutil.Process, seconds: float) -> bool:
     # A JupyterLab that started the region may not reap its process, which then keeps its id.
-    return wait_until(lambda: not alive(process), seconds, 0.01)
+    return wait_until(lambda: not is_alive(process), seconds, 0.01)
 
 
 def status(home: Home) -> dict[str, Any]:
@@ -274,7 +274,7 @@ def as_program(
 ) -> RegionProcess:
     """Start a region's process as a separate program."""
     process = subprocess.Popen(
-        [*PYTHON, "-m", "aurora_lab.emulator.controlplane.daemon", *arguments],
+        [*PYTHON_COMMAND, "-m", "aurora_lab.emulator.controlplane.daemon", *arguments],
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
         stderr=errors,
@@ -288,7 +288,7 @@ def as_program(
 def _fetched() -> int:
     """How many bytes there are of the programs that are being fetched, by whichever region."""
     found = 0
-    for making in own_folder().glob("packages/.*.new-*"):
+    for making in cache_folder().glob("packages/.*.new-*"):
         for folder, _, files in os.walk(making):
             with contextlib.suppress(OSError):  # they are being moved
                 found += sum(Path(folder, name).lstat().st_size for name in files)
@@ -297,7 +297,7 @@ def _fetched() -> int:
 
 def _launch(home: Home, arguments: Sequence[str], launcher: Launcher, progress: Progress) -> bool:
     """Start the process and follow it until it is ready. False if the home is taken. Raises RegionError."""
-    environment = internal(os.environ)
+    environment = internal_environment(os.environ)
     # With a memory arena for each of its many threads, glibc would keep several times the memory in use.
     environment.setdefault("MALLOC_ARENA_MAX", "1")
     # Without this it would also keep free memory at the end of the heap, more of it after each large answer.
@@ -315,9 +315,9 @@ def _launch(home: Home, arguments: Sequence[str], launcher: Launcher, progress: 
 
     def guard() -> None:
         """If a region hangs while it starts, the process that starts it must not hang, too."""
-        patience = Patience(START_SECONDS)
+        patience = StallTimeout(START_SECONDS)
         while not ended.wait(GUARD_SECONDS):
-            if patience.ends((step, _fetched())):
+            if patience.expired((step, _fetched())):
                 process.kill()
                 return
 

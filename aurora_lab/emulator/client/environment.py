@@ -23,10 +23,10 @@ from aurora_lab.emulator.runtime.environment import (
     MISSING_FILE,
     Audience,
     is_aws_redirect,
-    is_dropped,
     is_preference,
+    is_variable_dropped,
     no_proxy_for_loopback,
-    notebook_settings,
+    notebook_variables,
 )
 
 SAVED = "AURORA_LAB_SAVED"
@@ -92,13 +92,13 @@ def enter(
     if NODE_CA not in environ or _names_ca(home, environ):
         values[NODE_CA] = str(home.ca_file)
     if audience is Audience.NOTEBOOK:
-        values |= notebook_settings(environ)
+        values |= notebook_variables(environ)
     folders = [str(home.programs), *program_folders(tools)]
     if audience is Audience.PROGRAM:
         path = list(dict.fromkeys([folders[0], *_programs_path(environ), *folders]))
     else:
         path = [*folders, *_users_path(environ)]
-    dropped = [name for name in environ if is_dropped(name, audience)]
+    dropped = [name for name in environ if is_variable_dropped(name, audience)]
     return _change(environ, {**values, "PATH": os.pathsep.join(path)}, dropped, folders, remember)
 
 
@@ -107,7 +107,7 @@ def for_notebook(environ: Mapping[str, str]) -> Change:
     dropped = [
         name for name in environ if is_aws_redirect(name) or is_preference(name) or name == "PGOPTIONS"
     ]
-    return _change(environ, notebook_settings(environ), dropped, _read_saved(environ).get("path", []), False)
+    return _change(environ, notebook_variables(environ), dropped, _read_saved(environ).get("path", []), False)
 
 
 def offline(environ: Mapping[str, str]) -> Change:
@@ -116,7 +116,7 @@ def offline(environ: Mapping[str, str]) -> Change:
         **Home(Path(MISSING_FILE)).environment(NO_REGION),
         **STAY,
         **no_proxy_for_loopback(environ),
-        **notebook_settings(environ),
+        **notebook_variables(environ),
         # botocore's error shows the address.
         "AWS_ENDPOINT_URL": f"{NO_REGION.url}/run-the-first-cell-of-the-lesson",
         "AWS_MAX_ATTEMPTS": "1",
@@ -125,7 +125,7 @@ def offline(environ: Mapping[str, str]) -> Change:
     del values["AURORA_LAB_HOME"]
     if "AURORA_LAB_HOME" in environ:
         values["AURORA_LAB_HOME"] = environ["AURORA_LAB_HOME"]
-    dropped = [name for name in environ if is_dropped(name, Audience.NOTEBOOK)]
+    dropped = [name for name in environ if is_variable_dropped(name, Audience.NOTEBOOK)]
     return _change(environ, values, dropped, [str(OFFLINE_PROGRAMS)], False)
 
 

@@ -23,9 +23,9 @@ from functools import cache
 from pathlib import Path
 
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET, Home, RegionInfo
-from aurora_lab.emulator.runtime.environment import PYTHON, internal
-from aurora_lab.emulator.runtime.mysql.versions import DEFAULT
-from aurora_lab.emulator.runtime.patience import wait_until
+from aurora_lab.emulator.runtime.environment import PYTHON_COMMAND, internal_environment
+from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
+from aurora_lab.emulator.runtime.timeouts import wait_until
 
 PROGRAMS = ("mysql", "mysqldump")
 CLIENT = "aurora_lab.testing.mysql_client"
@@ -87,12 +87,12 @@ def _with_section(text: str, header: str, lines: str) -> str:
 
 def lead_to_mysql(folder: Path) -> None:
     """Write the launchers into a folder that exists. Raises OSError."""
-    from aurora_lab.emulator.runtime.mysql.binaries import is_here  # noqa: PLC0415 - few commands come here
+    from aurora_lab.emulator.runtime.mysql.binaries import is_installed  # noqa: PLC0415 - few commands come here
 
-    if not is_here(DEFAULT):
+    if not is_installed(DEFAULT_VERSION):
         return
     for program in PROGRAMS:
-        command = shlex.join([*PYTHON, "-m", CLIENT, program])
+        command = shlex.join([*PYTHON_COMMAND, "-m", CLIENT, program])
         _write_script(folder / program, f'exec {command} "$@"\n')
 
 
@@ -145,7 +145,7 @@ def version(program: str) -> tuple[int, ...]:
     try:
         process = subprocess.Popen(
             [program, "--version"],
-            env={**internal(os.environ), "AWS_CLI_AUTO_PROMPT": "off"},
+            env={**internal_environment(os.environ), "AWS_CLI_AUTO_PROMPT": "off"},
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
@@ -155,7 +155,7 @@ def version(program: str) -> tuple[int, ...]:
     except OSError:
         return ()
     with process:
-        if not wait_until(lambda: process.poll() is not None, PATIENCE, poll=0.01):
+        if not wait_until(lambda: process.poll() is not None, PATIENCE, poll_seconds=0.01):
             process.kill()
             return ()
         said = process.communicate()[0]

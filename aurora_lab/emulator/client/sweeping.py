@@ -1,4 +1,4 @@
-"""Removes what is left of processes that were killed: see `runtime/owned.py`."""
+"""Removes what is left of processes that were killed: see `runtime/ownership.py`."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import MEMORY, Home
 from aurora_lab.emulator.controlplane.orphans import end_servers, kill_orphans
 from aurora_lab.emulator.endpoints import hosts_file
-from aurora_lab.emulator.runtime import building, owned
+from aurora_lab.emulator.runtime import ownership, package_cache
 
 HOSTS, BEFORE = "hosts", "before"
 """In the folder of a program that finds endpoints by name: its hosts file, and what the machine's was if that had to
@@ -22,14 +22,14 @@ serve."""
 
 def sweep() -> None:
     """End the programs and regions of dead owners, and remove their folders. What somebody living owns stays."""
-    packages = {folder / "packages" for folder in (building.own_folder(), building.SHARED)}
+    packages = {folder / "packages" for folder in (package_cache.cache_folder(), package_cache.SHARED_CACHE)}
     places = {Path(tempfile.gettempdir()), Path("/tmp"), MEMORY, *packages}
     tried: set[Path] = set()
     # Again, since what has been ended now may itself have owned something.
-    while found := set(owned.left(places)) - tried:
+    while found := set(ownership.find_orphaned_paths(places)) - tried:
         tried |= found
         for path in found:
-            owned.end_programs(path)
+            ownership.terminate_owned_processes(path)
         for path in found:
             _remove(path)
 

@@ -42,11 +42,11 @@ from aurora_lab.emulator.endpoints.addresses import EVERYWHERE, LOOPBACK, Publis
 from aurora_lab.emulator.endpoints.certificates import take_spare
 from aurora_lab.emulator.endpoints.router import PortTakenError
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerStartError, ToolError
-from aurora_lab.emulator.runtime.disk import is_full
-from aurora_lab.emulator.runtime.later import psycopg
-from aurora_lab.emulator.runtime.ports import NoPortError
-from aurora_lab.emulator.runtime.processes import alive
-from aurora_lab.emulator.runtime.select import choose
+from aurora_lab.emulator.runtime.disk import is_disk_full_error
+from aurora_lab.emulator.runtime.lazy_imports import psycopg
+from aurora_lab.emulator.runtime.ports import NoFreePortError
+from aurora_lab.emulator.runtime.processes import is_alive
+from aurora_lab.emulator.runtime.select import select_runtime
 
 log = logging.getLogger(__name__)
 LEAST_FREE_BYTES = 64 << 20
@@ -95,7 +95,7 @@ def main(arguments: list[str] | None = None) -> int:
         return 3
     except (
         StateError,
-        NoPortError,
+        NoFreePortError,
         PortTakenError,
         RuntimeUnavailableError,
         ServerStartError,
@@ -148,7 +148,7 @@ def run(
     with contextlib.ExitStack() as stack:
         stack.callback(own.leave)
         say(step="finding PostgreSQL")
-        runtime, reason = choose(runtime_name, home.folder)
+        runtime, reason = select_runtime(runtime_name, home.folder)
         for name in (signal.SIGTERM, signal.SIGINT):
             signal.signal(name, lambda *_: stopping.set())
         runtime.make_folder(home.data)
@@ -171,7 +171,7 @@ def run(
         stack.callback(region.regions.close)
         say(step=f"starting the region ({reason})")
         if template_from is not None:
-            region.engines.default.template.adopt(template_from)
+            region.engines.default.template.import_from(template_from)
         region.open()
         region.regions.open_kept()
         info = _serve(region, reason, stopping, stack)
@@ -238,7 +238,7 @@ def _lives(pid: int) -> Callable[[], bool]:
         process = psutil.Process(pid)
     except psutil.NoSuchProcess:
         return lambda: False
-    return lambda: alive(process)
+    return lambda: is_alive(process)
 
 
 def _remove(home: Home) -> None:
@@ -258,7 +258,7 @@ def say(**message: Any) -> None:
 def _full(home: Home, error: BaseException) -> str | None:
     """The message for a full disk, or None if the disk isn't full."""
     # A program that fails because of a full disk does not always say so.
-    if is_full(error) or min(_free_bytes(home.folder), _free_bytes(home.data)) < LEAST_FREE_BYTES:
+    if is_disk_full_error(error) or min(_free_bytes(home.folder), _free_bytes(home.data)) < LEAST_FREE_BYTES:
         return (
             f"There is no space left on the disk of {home.folder} or {home.data}. "
             "Make some, or choose another home with --home."

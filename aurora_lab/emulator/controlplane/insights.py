@@ -165,7 +165,7 @@ class Insights(WatchingPart):
         plane = worker_of_instance(self.region, instance).plane
         engine = engine_of(instance)
         try:
-            rows = plane.servers.sessions.rows(
+            rows = plane.servers.sessions.query(
                 server_of(instance).lower(), engine.active_sessions, seconds=ANSWER_SECONDS
             )
         except ClusterError:

@@ -19,7 +19,7 @@ def end_servers(home: Home, runtimes: tuple[str, ...] = ("embedded", "auto")) ->
 
     If the region's own runtime is not known, both are searched; `auto` finds containers, if there are any.
     """
-    from aurora_lab.emulator.runtime.select import choose  # noqa: PLC0415 - asks the container engine
+    from aurora_lab.emulator.runtime.select import select_runtime  # noqa: PLC0415 - asks the container engine
 
     for server in _mysql_below(home.data):  # also those of templates, and of other Regions
         server.stop("fast", SERVER_SECONDS)
@@ -27,11 +27,11 @@ def end_servers(home: Home, runtimes: tuple[str, ...] = ("embedded", "auto")) ->
         return
     for name in runtimes:
         with suppress(RuntimeUnavailableError):
-            runtime, _ = choose(name, home.folder)
-            if servers := runtime.strays(home.data, ()):
+            runtime, _ = select_runtime(name, home.folder)
+            if servers := runtime.find_orphans(home.data, ()):
                 with ThreadPoolExecutor(len(servers)) as threads:
                     list(threads.map(lambda server: server.stop("fast", SERVER_SECONDS), servers))
-            runtime.end_programs(home.data)
+            runtime.kill_background_tools(home.data)
             runtime.close()
 
 
@@ -42,24 +42,24 @@ def kill_orphans(folder: Path) -> None:
     """
     for server in _mysql_below(folder):
         server.kill()
-    for main, data in list(processes.main_processes(folder.resolve())):
-        processes.kill(main, data)
+    for main, data in list(processes.find_postmasters(folder.resolve())):
+        processes.kill_server(main, data)
 
 
 def _mysql_below(folder: Path) -> list[Server]:
-    if not list(processes.command_lines(f"--datadir={folder.resolve()}")):
+    if not list(processes.scan_command_lines(f"--datadir={folder.resolve()}")):
         return []
-    from aurora_lab.emulator.runtime.mysql.server import running_below  # noqa: PLC0415 - only where there is MySQL
+    from aurora_lab.emulator.runtime.mysql.server import find_mysql_servers  # noqa: PLC0415 - only where there is MySQL
 
-    return list(running_below(folder))
+    return list(find_mysql_servers(folder))
 
 
 def end_mysql_servers(home: Home, known: Collection[str] = ()) -> None:
     """End the MySQL servers of all clusters below a home but the known ones, by resource id in lower case."""
     clusters = home.data.resolve() / "clusters"
     if any(clusters.glob("*/volume/seed/ibdata1")):  # to look through all processes takes a while
-        from aurora_lab.emulator.runtime.mysql.server import running_below  # noqa: PLC0415 - only where there is MySQL
+        from aurora_lab.emulator.runtime.mysql.server import find_mysql_servers  # noqa: PLC0415 - only where there is MySQL
 
-        for server in running_below(clusters):
+        for server in find_mysql_servers(clusters):
             if server.spec.data.relative_to(clusters).parts[0] not in known:
                 server.stop(seconds=SERVER_SECONDS)

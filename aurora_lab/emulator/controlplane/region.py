@@ -39,13 +39,14 @@ from aurora_lab.emulator.controlplane.state.region_state import Front, RegionSta
 from aurora_lab.emulator.controlplane.state.volume_engine import engine_behind, note_patches
 from aurora_lab.emulator.controlplane.store import Change, Store
 from aurora_lab.emulator.dataplane.plane import ClusterPlane
-from aurora_lab.emulator.dataplane.template import Spares, Template
+from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
+from aurora_lab.emulator.dataplane.template_spares import TemplateSparePool
 from aurora_lab.emulator.endpoints.addresses import Published
 from aurora_lab.emulator.endpoints.certificates import Authority
 from aurora_lab.emulator.endpoints.dns import Record
 from aurora_lab.emulator.endpoints.names import DOMAIN
 from aurora_lab.emulator.runtime.base import Runtime
-from aurora_lab.emulator.runtime.ports import free_server_port, is_free
+from aurora_lab.emulator.runtime.ports import find_free_port, is_port_free
 
 # The AWS Regions of one lab. It begins with one; another is made when a client first asks for it.
 #
@@ -195,10 +196,12 @@ class Region(OneOfSeveral):
         engines = (
             first.engines
             if first
-            else Engines(runtime, Template(runtime, templates or home.data / "template"))
+            else Engines(runtime, PostgreSqlTemplate(runtime, templates or home.data / "template"))
         )
         super().__init__(home, engines, store, identity)
-        self.spares = Spares(engines.default.template) if templates is None and first is None else None
+        self.spares = (
+            TemplateSparePool(engines.default.template) if templates is None and first is None else None
+        )
         self.short_lived = short_lived
         self.regions: Regions = first.regions if first else Regions(self)
         authority = Authority(
@@ -270,7 +273,7 @@ class Region(OneOfSeveral):
         return worker.troubles.of if worker is not None and worker.troubles else None
 
     def free_port(self) -> int:
-        port = free_server_port(self._ports)
+        port = find_free_port(self._ports)
         self._ports.add(port)
         return port
 
@@ -280,7 +283,7 @@ class Region(OneOfSeveral):
         backup = self.home.bucket / "backups" / resource_id.lower()
         secrets = (self.certificate, self.key, self.identity.superuser_password)
         plane = engine.plane(self.engines, version, folder, backup, secrets)
-        plane.watch.zones = self.name
+        plane.volume_monitor.zone_prefix = self.name
         if engine.of_aurora:
             plane.servers.replica_lag_ms = replica_lag(self)
         return plane
@@ -302,7 +305,7 @@ class Region(OneOfSeveral):
 
     def open(self) -> None:
         """Resume the clusters of the state file, end servers that belong to none, and listen."""
-        self.engines.default.template.ensure()
+        self.engines.default.template.ensure_data_dir()
         self._end_strays()
         note_patches(self)
         self.ledger.begin(self.clock.scale)
@@ -311,7 +314,7 @@ class Region(OneOfSeveral):
             self.front.listen((kept["host"], kept["port"]) if kept else None)
         for port in self._own_ports() - set(self.router.ports()):
             # A port that another program has taken meanwhile is left to it; the default port works, too.
-            if is_free(self.router_address[0], port):
+            if is_port_free(self.router_address[0], port):
                 self.router.listen(port)
         self.store.put(REGION, "router", {"host": self.router_address[0], "port": self.router_address[1]})
         for cluster in self.store.view(CLUSTER).values():
@@ -380,7 +383,7 @@ class Region(OneOfSeveral):
     def _end_strays(self) -> None:
         known = {server.lower() for item in self.store.view(INSTANCE).values() for server in servers_of(item)}
         known |= {server for part in self.parts for server in part.servers()}
-        for server in self.runtime.strays(self.home.data, known):
+        for server in self.runtime.find_orphans(self.home.data, known):
             if server.spec.data.is_relative_to(self.home.regions_data.resolve()):
                 continue  # Another Region of the lab handles its own.
             log.warning("ending server %s, which belongs to no instance", server.spec.name)
@@ -389,8 +392,8 @@ class Region(OneOfSeveral):
         clusters = self.home.data / "clusters"
         of_clusters = {str(item["DbClusterResourceId"]).lower() for item in self.store.view(CLUSTER).values()}
         end_mysql_servers(self.home, of_clusters)
-        for folder in self.runtime.programs(clusters.resolve()):
+        for folder in self.runtime.find_background_tools(clusters.resolve()):
             owner = folder.relative_to(clusters.resolve()).parts[0]
             if owner not in of_clusters:
                 log.warning("ending storage nodes of %s, which is no cluster", owner)
-                self.runtime.end_programs(clusters / owner)
+                self.runtime.kill_background_tools(clusters / owner)

@@ -28,7 +28,7 @@ from aurora_lab.emulator.controlplane.state.part import WatchingPart
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.retries import Retries
 from aurora_lab.emulator.controlplane.store import Kind
-from aurora_lab.emulator.dataplane.archive import BackupError
+from aurora_lab.emulator.dataplane.images import BackupError
 
 # The differences between snapshots of clusters and of RDS DB instances.
 

@@ -1,7 +1,7 @@
 """Tells users once that a stored Aurora MySQL cluster no longer has the strict `sql_mode` that it was created with.
 
 The lab's first release with Aurora MySQL had MySQL's own default. Since then, every version but 8.4.2 has Aurora's
-(FACTS 12.21). A volume's file `LENIENT` says that it has never had another, or that its user was told.
+(FACTS 12.21). A volume's file `LENIENT_MARKER` says that it has never had another, or that its user was told.
 """
 
 from __future__ import annotations
@@ -20,8 +20,8 @@ from aurora_lab.emulator.controlplane.resources.documents import (
 )
 from aurora_lab.emulator.controlplane.state.part import Part
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.dataplane.layout import Layout
-from aurora_lab.emulator.runtime.mysql.versions import EARLIER, LENIENT, made_lenient
+from aurora_lab.emulator.dataplane.layout import ClusterLayout
+from aurora_lab.emulator.runtime.mysql.versions import LEGACY_VERSION, LENIENT_MARKER, has_lenient_sql_mode
 
 STRICT = (
     "ONLY_FULL_GROUP_BY,STRICT_TRANS_TABLES,NO_ZERO_IN_DATE,NO_ZERO_DATE,ERROR_FOR_DIVISION_BY_ZERO,"
@@ -36,7 +36,7 @@ ADVICE = (
 class StrictModeNotices(Part):
     def open(self) -> None:
         for cluster in self.region.store.view(CLUSTER).values():
-            if isinstance(engine_of(cluster), AuroraMySql) and cluster["EngineVersion"] != EARLIER:
+            if isinstance(engine_of(cluster), AuroraMySql) and cluster["EngineVersion"] != LEGACY_VERSION:
                 with suppress(
                     OSError
                 ):  # a full disk must not keep the region from opening: the next start tells
@@ -44,18 +44,18 @@ class StrictModeNotices(Part):
 
     def _notify_once(self, cluster: Cluster) -> None:
         region, name = self.region, cluster["DBClusterIdentifier"]
-        layout = Layout(
+        layout = ClusterLayout(
             region.runtime, region.home.data / "clusters" / cluster["DbClusterResourceId"].lower()
         )
-        if (layout.volume / LENIENT).exists() or (birth := layout.birth()) is None:
+        if (layout.volume / LENIENT_MARKER).exists() or (birth := layout.bootstrap_record()) is None:
             return
-        if not made_lenient(birth.template) and not sets_sql_mode(region, cluster):
+        if not has_lenient_sql_mode(birth.template) and not sets_sql_mode(region, cluster):
             message = (
                 f"The DB cluster {name} isn't strict, unlike in earlier releases of aurora-lab: {ADVICE}"
             )
             add_notice(region.home, message)
             region.add_event("db-cluster", name, ["notification"], message)
-        (layout.volume / LENIENT).touch()
+        (layout.volume / LENIENT_MARKER).touch()
 
 
 def sets_sql_mode(region: RegionState, cluster: Cluster) -> bool:

@@ -1,1 +1,1 @@
-"""The data plane: one Aurora cluster of real PostgreSQL servers."""
+"""The data plane: the servers, storage nodes and backups of one cluster or RDS instance."""

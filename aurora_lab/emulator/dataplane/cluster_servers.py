@@ -1,4 +1,4 @@
-"""What the servers of a cluster have in common, PostgreSQL's and MySQL's alike."""
+"""The engine-independent base class for managing a cluster's servers."""
 
 from __future__ import annotations
 
@@ -12,58 +12,60 @@ from pathlib import Path
 from time import monotonic
 from typing import Any
 
-from aurora_lab.emulator.dataplane.connections import Address, KeptSessions
-from aurora_lab.emulator.dataplane.layout import Layout, StartedInstance
+from aurora_lab.emulator.dataplane.connections import Address, SessionCache
+from aurora_lab.emulator.dataplane.layout import ClusterLayout, InstanceRecord
 from aurora_lab.emulator.dataplane.types import InstanceSpec, NotReachableError
 from aurora_lab.emulator.runtime.base import Runtime, Server, ServerStartError
 
-Notes = tuple[str, ...]
-"""Sentences for the event log, for instance that a parameter was not applied; empty if all is well."""
-STOP_SECONDS = 10.0
-"""How long a clean stop may take. A writer waits until its readers have its log, even if one hangs."""
-HOPELESS_START_SECONDS = 30.0
-"""A start that takes longer than this doesn't fail because of a parameter."""
+EventMessages = tuple[str, ...]
+"""Messages for the event log, for example that a parameter was not applied. Empty if all went well."""
+STOP_TIMEOUT_SECONDS = 10.0
+"""How long a clean stop may take. A writer waits until its readers have its WAL, even if one hangs."""
+MAX_PARAMETER_FAILURE_SECONDS = 30.0
+"""If a start fails later than this, no parameter is the cause, so other parameters aren't tried."""
 
 
 class ClusterServers(ABC):
-    """The servers of one cluster, by the names of their instances, and their files."""
+    """Finds, starts and stops the servers of one cluster by instance name, and manages their files."""
 
-    sessions: KeptSessions[Any]
+    sessions: SessionCache[Any]
 
-    def __init__(self, runtime: Runtime, layout: Layout, tls: tuple[Path, Path], password: str) -> None:
-        """`tls`: the region's certificate and key. `password`: the administrator's."""
+    def __init__(
+        self, runtime: Runtime, layout: ClusterLayout, tls: tuple[Path, Path], password: str
+    ) -> None:
+        """`tls` is the region's certificate and key. `password` is the administrator's."""
         self.runtime = runtime
         self.layout = layout
         self.tls = tls
         self.password = password
         self.replica_lag_ms = 0
         """The minimum time between a writer's commit and its visibility on a reader. MySQL has none."""
-        self._guard = threading.Lock()
-        self._found: dict[str, Server] = {}
+        self._cache_lock = threading.Lock()
+        self._server_cache: dict[str, Server] = {}
 
     @abstractmethod
     def find(self, name: str) -> Server | None:
-        """The running server of an instance, even if a dead region started it."""
+        """Return an instance's running server, even if an earlier region process started it."""
 
-    def stop(self, name: str, mode: str = "fast", seconds: float = STOP_SECONDS) -> None:
+    def stop(self, name: str, mode: str = "fast", seconds: float = STOP_TIMEOUT_SECONDS) -> None:
         """Stop an instance's server, if it runs."""
-        self.sessions.drop(name)
+        self.sessions.disconnect(name)
         if (server := self.find(name)) is not None:
             server.stop(mode, seconds)
 
     @abstractmethod
     def kill(self, name: str) -> None:
-        """End an instance's server at once."""
+        """Kill an instance's server immediately."""
 
-    def open_writer(self) -> str | None:
-        """The writer, if it runs and has no successor."""
-        state = self.layout.writership()
+    def active_writer(self) -> str | None:
+        """Return the writer's name if it is running and no promotion is in progress."""
+        state = self.layout.writer_state()
         if state.writer is None or state.successor is not None or self.find(state.writer) is None:
             return None
         return state.writer
 
-    def need(self, name: str) -> Server:
-        """Like `find`, but raises NotReachableError."""
+    def require_running(self, name: str) -> Server:
+        """Return an instance's running server, or raise NotReachableError."""
         server = self.find(name)
         if server is None:
             raise NotReachableError(f"The server of {name} does not run.")
@@ -73,49 +75,49 @@ class ClusterServers(ABC):
         server = self.find(name)
         return server.address if server is not None else None
 
-    def adopt_spec(self, spec: InstanceSpec) -> StartedInstance:
+    def save_spec(self, spec: InstanceSpec) -> InstanceRecord:
         """Record an instance's new specification, and keep the rest of its record."""
-        known = self.layout.record(spec.name)
-        record = StartedInstance(spec) if known is None else replace(known, spec=spec)
-        self.layout.set_record(record)
+        previous = self.layout.instance_record(spec.name)
+        record = InstanceRecord(spec) if previous is None else replace(previous, spec=spec)
+        self.layout.set_instance_record(record)
         return record
 
     def start_with_fallback(
         self,
         spec: InstanceSpec,
-        wanted: Mapping[str, str],
-        begin: Callable[[Mapping[str, str]], Mapping[str, int]],
-    ) -> Notes:
-        """Start a server with `begin`, which gets its parameters and returns its LIMITS. Raises ServerStartError.
+        requested: Mapping[str, str],
+        start_server: Callable[[Mapping[str, str]], Mapping[str, int]],
+    ) -> EventMessages:
+        """Call `start_server`, which takes parameters and returns the server's limits. Raise ServerStartError.
 
-        If it doesn't start with the wanted parameters, it gets those that it last started with, or none.
+        If the requested parameters fail, fall back to the last working ones, and then to none.
         """
         tried: list[Mapping[str, str]] = []
         failure: ServerStartError | None = None
-        for parameters in (wanted, dict(self.adopt_spec(spec).good), {}):
+        for parameters in (requested, dict(self.save_spec(spec).last_good_parameters), {}):
             if parameters in tried:
                 continue
             tried.append(parameters)
-            began = monotonic()
+            started_at = monotonic()
             try:
-                limits = begin(parameters)
+                limits = start_server(parameters)
             except ServerStartError as error:
                 failure = failure or error
-                if monotonic() - began > HOPELESS_START_SECONDS:
+                if monotonic() - started_at > MAX_PARAMETER_FAILURE_SECONDS:
                     break
                 continue
-            self.layout.set_record(StartedInstance(spec, limits, parameters))
+            self.layout.set_instance_record(InstanceRecord(spec, limits, parameters))
             if failure is None:
                 return ()
             names = sorted(
-                name for name in {*wanted, *parameters} if wanted.get(name) != parameters.get(name)
+                name for name in {*requested, *parameters} if requested.get(name) != parameters.get(name)
             )
             reason = re.search(r"FATAL:\s*([^/]+)", str(failure))
             return (
                 f"{spec.identifier} did not start with its parameters and was started without the changes to "
                 f"{', '.join(names)}. The server said: {(reason[1] if reason else str(failure)).strip()}",
             )
-        assert failure is not None, "there is always a try"
+        assert failure is not None, "the loop runs at least once"
         raise failure
 
     def install_secrets(self) -> None:
@@ -126,17 +128,17 @@ class ClusterServers(ABC):
             if not target.exists() or target.read_text(encoding="ascii") != text:
                 self.runtime.write(target, text)
 
-    def discard(self, folder: Path) -> None:
-        """Remove a data directory. It is renamed first, so that half of it never has its final name."""
+    def remove_data_dir(self, folder: Path) -> None:
+        """Remove a data directory. Rename it first, so that a partly removed one never has its final name."""
         if folder.exists():
-            doomed = self.layout.new(folder)
-            folder.rename(doomed)
-            self.runtime.remove_tree(doomed)
+            trash = self.layout.temp_path(folder)
+            folder.rename(trash)
+            self.runtime.remove_tree(trash)
 
-    def sweep(self, *rubbish: Path) -> None:
-        """Remove leftovers of interrupted attempts: data directories, and logs of servers on them."""
-        for path in rubbish:
-            # A tool that outlived its region may still be writing there; a later sweep removes the rest.
+    def remove_stale_files(self, *paths: Path) -> None:
+        """Remove the data directories and server logs that interrupted attempts have left."""
+        for path in paths:
+            # An orphaned tool may still be writing there. A later call removes the rest.
             with suppress(OSError):
                 if path.is_dir():
                     self.runtime.remove_tree(path)

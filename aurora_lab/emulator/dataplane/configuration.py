@@ -1,12 +1,12 @@
-"""The text of a server's configuration files.
+"""Generates the text of PostgreSQL's configuration files.
 
-In a `postgresql.conf` the last value of a name wins, so it has three parts:
+In `postgresql.conf` the last value of a name wins, so the file has three parts:
 
     defaults        values that the instance's parameters may change
     parameters      the instance's parameters, included from `parameters.conf`
-    ours            settings for replication, TLS and recovery, which no parameter may change
+    enforced        settings for replication, TLS and recovery, which no parameter may change
 
-None of them is on the command line, because pg_rewind runs the server by itself, and sees only the files.
+Nothing is set on the command line, because pg_rewind starts the server itself and sees only the files.
 """
 
 from __future__ import annotations
@@ -17,28 +17,31 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-LIMITS = (
+LIMIT_PARAMETERS = (
     "max_connections",
     "max_worker_processes",
     "max_prepared_transactions",
     "max_locks_per_transaction",
     "max_wal_senders",
 )
-"""A standby must have each of these at least as high as its primary, or it stops replaying."""
+"""The "limits": a standby must have each at least as high as its primary, or it stops replaying."""
 
-BUILT_IN_LIMITS = {
+DEFAULT_LIMITS = {
     "max_connections": 100,
     "max_worker_processes": 8,
     "max_prepared_transactions": 0,
     "max_locks_per_transaction": 64,
     "max_wal_senders": 40,
 }
-"""The values of a server whose parameters don't set them. `max_wal_senders`, the same on every instance, is
-enough for fifteen readers, their base backups and six storage nodes."""
+"""The limits of a server whose parameters don't set them.
 
-_CONTROL = re.compile(r"[\x00-\x1f]")
+`max_wal_senders` is the same on every instance. It suffices for fifteen readers, their base backups and six storage
+nodes.
+"""
 
-_DEFAULTS = {
+_CONTROL_CHARACTER = re.compile(r"[\x00-\x1f]")
+
+_DEFAULT_SETTINGS = {
     "shared_buffers": "16MB",
     "jit": "off",
     "max_wal_size": "128MB",
@@ -57,22 +60,22 @@ _DEFAULTS = {
     "log_destination": "stderr",
 }
 
-_OURS = {
+_ENFORCED_SETTINGS = {
     # For pg_rewind, which brings a fenced writer back as a reader.
     "wal_log_hints": "on",
     "full_page_writes": "on",
     "wal_keep_size": "64MB",
-    # A process may die at any time: the operating system keeps what it has written, flushed or not. Only a
-    # power cut loses unflushed data, and after a power cut no instance's files are used: the cluster is
-    # restored from its volume, which is flushed (see `power_cut.py`). So each commit, checkpoint and stop is
-    # several times faster on a slow disk. Servers without such a volume do flush (`Configuration.flushes`).
+    # If a process dies, the operating system keeps what it has written, flushed or not. Only a power cut loses
+    # unflushed data, and then the cluster is rebuilt from its flushed volume, not from an instance's files (see
+    # `power_cut.py`). Without fsync, each commit, checkpoint and stop is several times faster on a slow disk. Servers
+    # without such a volume do flush (see the field `fsync` below).
     "fsync": "off",
     "hot_standby": "on",
     "primary_slot_name": "",
     "wal_receiver_create_temp_slot": "off",
     "wal_sender_timeout": "60s",
     "wal_receiver_timeout": "30s",
-    # However many connections a learner opens, the administrator gets in.
+    # The administrator can connect however many connections a learner opens.
     "superuser_reserved_connections": "3",
     "wal_retrieve_retry_interval": "100ms",
     "max_replication_slots": "40",
@@ -81,81 +84,86 @@ _OURS = {
     "archive_mode": "off",
     "logging_collector": "off",
     "huge_pages": "off",
-    "max_wal_senders": str(BUILT_IN_LIMITS["max_wal_senders"]),
+    "max_wal_senders": str(DEFAULT_LIMITS["max_wal_senders"]),
     "ssl": "off",
 }
 
+EXIT_WAL_UNREADABLE = 200
+"""The exit status of a restore_command that has found a WAL file but couldn't copy it."""
+
 
 @dataclass(frozen=True, slots=True)
-class Configuration:
-    """Everything from which a server's `postgresql.conf` is written."""
+class PostgresqlConf:
+    """The inputs from which a server's `postgresql.conf` is generated."""
 
     parameters_file: Path | None = None
     """The file with the instance's parameters; it need not exist."""
     preload: str = ""
-    """`shared_preload_libraries` where no parameter sets them."""
+    """The default of `shared_preload_libraries`."""
     extensions: str = ""
-    """What `rds.extensions` shows."""
+    """The value of `rds.extensions`."""
     tls: tuple[Path, Path] | None = None
     """Certificate and key."""
     primary_conninfo: str = ""
     restore_command: str = ""
-    synchronous: str = ""
-    """`synchronous_standby_names`: the storage nodes that a commit waits for."""
+    synchronous_standby_names: str = ""
+    """The storage nodes that a quorum commit waits for."""
     replica_lag_ms: int = 0
-    """How long after the writer's commit a reader shows it."""
-    flushes: bool = False
-    """Whether the server flushes its own files, as it must if no storage nodes have its log."""
+    """The delay between a commit on the writer and its visibility on a reader."""
+    fsync: bool = False
+    """Whether the server flushes its files. It must if no storage nodes have its WAL."""
     major: int = 17
 
-    def text(self) -> str:
-        defaults = dict(_DEFAULTS)
+    def render(self) -> str:
+        defaults = dict(_DEFAULT_SETTINGS)
         if self.preload:
             defaults["shared_preload_libraries"] = self.preload
-        ours = dict(_OURS)
+        enforced = dict(_ENFORCED_SETTINGS)
         if self.major >= 17:
-            ours["allow_alter_system"] = "off"
-        if self.flushes:
-            ours["fsync"] = "on"
+            enforced["allow_alter_system"] = "off"
+        if self.fsync:
+            enforced["fsync"] = "on"
         if self.extensions:
-            ours["rds.extensions"] = self.extensions
+            enforced["rds.extensions"] = self.extensions
         if self.tls is not None:
-            ours.update(ssl="on", ssl_cert_file=str(self.tls[0]), ssl_key_file=str(self.tls[1]))
-        ours["primary_conninfo"] = self.primary_conninfo
-        ours["restore_command"] = self.restore_command
-        ours["recovery_min_apply_delay"] = f"{self.replica_lag_ms}ms"
-        ours["synchronous_standby_names"] = self.synchronous
-        lines = ["# Written by aurora-lab at each start; changes are lost.", *map(_line, defaults.items())]
+            enforced.update(ssl="on", ssl_cert_file=str(self.tls[0]), ssl_key_file=str(self.tls[1]))
+        enforced["primary_conninfo"] = self.primary_conninfo
+        enforced["restore_command"] = self.restore_command
+        enforced["recovery_min_apply_delay"] = f"{self.replica_lag_ms}ms"
+        enforced["synchronous_standby_names"] = self.synchronous_standby_names
+        lines = [
+            "# Written by aurora-lab at each start; changes are lost.",
+            *map(_format_setting, defaults.items()),
+        ]
         if self.parameters_file is not None:
-            lines.append(f"include_if_exists {quote(str(self.parameters_file))}")
-        return "\n".join([*lines, *map(_line, ours.items())]) + "\n"
+            lines.append(f"include_if_exists {quote_setting(str(self.parameters_file))}")
+        return "\n".join([*lines, *map(_format_setting, enforced.items())]) + "\n"
 
 
-def parameters_text(parameters: Mapping[str, str], limits: Mapping[str, int]) -> str:
-    """The content of `parameters.conf`: the instance's parameters, with LIMITS replaced by `limits`."""
-    written = {**parameters, **{name: str(value) for name, value in limits.items()}}
+def render_parameters_conf(parameters: Mapping[str, str], limits: Mapping[str, int]) -> str:
+    """Return the content of `parameters.conf`: the instance's parameters, overridden by `limits`."""
+    settings = {**parameters, **{name: str(value) for name, value in limits.items()}}
     # Readers need at least `replica`.
-    written["wal_level"] = "logical" if parameters.get("wal_level") == "logical" else "replica"
-    written["rds.force_ssl"] = "1" if forces_tls(parameters) else "0"
-    return "".join(_line(item) + "\n" for item in sorted(written.items()))
+    settings["wal_level"] = "logical" if parameters.get("wal_level") == "logical" else "replica"
+    settings["rds.force_ssl"] = "1" if requires_tls(parameters) else "0"
+    return "".join(_format_setting(item) + "\n" for item in sorted(settings.items()))
 
 
-def forces_tls(parameters: Mapping[str, str]) -> bool:
-    """`rds.force_ssl`: whether connections without TLS are refused; on by default from 17 (FACTS 3.27)."""
-    return is_true(parameters.get("rds.force_ssl", "1"))
+def requires_tls(parameters: Mapping[str, str]) -> bool:
+    """Return whether `rds.force_ssl` is on, which is the default from version 17 (FACTS 3.27)."""
+    return parse_bool(parameters.get("rds.force_ssl", "1"))
 
 
-def password_method(parameters: Mapping[str, str]) -> str:
-    """The method in `pg_hba.conf`: `md5` also accepts passwords that are stored for SCRAM."""
+def password_auth_method(parameters: Mapping[str, str]) -> str:
+    """Return the method for `pg_hba.conf`. `md5` also accepts passwords that are stored for SCRAM."""
     return "scram-sha-256" if parameters.get("rds.accepted_password_auth_method") == "scram" else "md5"
 
 
-def host_based_authentication(*, force_tls: bool, method: str = "scram-sha-256") -> str:
-    """The content of `pg_hba.conf`: everyone needs a password and (with `force_tls`) TLS, as on Aurora.
+def render_pg_hba_conf(*, force_tls: bool, method: str = "scram-sha-256") -> str:
+    """Return the content of `pg_hba.conf`. Everyone needs a password and, with `force_tls`, TLS, as on Aurora.
 
-    `samenet` stands for the server's own networks: loopback or, in a container, the containers' network. The
-    administrator and the readers connect from there, with a password but without TLS. Only the administrator
-    may use the database rdsadmin, as on Aurora.
+    `samenet` is loopback or, in a container, the containers' network. The administrator and the readers connect from
+    there, with a password but without TLS. As on Aurora, only the administrator may use the database rdsadmin.
     """
     return "\n".join(
         [
@@ -170,48 +178,44 @@ def host_based_authentication(*, force_tls: bool, method: str = "scram-sha-256")
     )
 
 
-def quote(value: str) -> str:
-    """Quote a value for a configuration file. Raises ValueError for control characters."""
-    if _CONTROL.search(value):
+def quote_setting(value: str) -> str:
+    """Quote a value for a configuration file. Raise ValueError if it has control characters."""
+    if _CONTROL_CHARACTER.search(value):
         raise ValueError("a value must not hold line breaks or other control characters")
     escaped = value.replace("\\", "\\\\").replace("'", "''")
     return f"'{escaped}'"
 
 
-def conninfo(**options: str | int | Path) -> str:
-    def escaped(value: str) -> str:
+def format_conninfo(**options: str | int | Path) -> str:
+    def escape(value: str) -> str:
         return value.replace("\\", "\\\\").replace("'", "\\'")
 
-    return " ".join(f"{name}='{escaped(str(value))}'" for name, value in options.items())
+    return " ".join(f"{name}='{escape(str(value))}'" for name, value in options.items())
 
 
-def passfile(entries: Mapping[str, str]) -> str:
-    """The content of a libpq password file, which keeps passwords out of settings and command lines."""
+def render_passfile(entries: Mapping[str, str]) -> str:
+    """Return the content of a libpq password file, which keeps passwords out of settings and command lines."""
 
-    def escaped(value: str) -> str:
+    def escape(value: str) -> str:
         return value.replace("\\", "\\\\").replace(":", "\\:")
 
-    return "".join(f"*:*:*:{escaped(user)}:{escaped(word)}\n" for user, word in entries.items())
+    return "".join(f"*:*:*:{escape(user)}:{escape(password)}\n" for user, password in entries.items())
 
 
-LOG_UNREADABLE = 200
-"""Exit status of a `restore_command` that has found a log file, but couldn't copy it."""
+def build_restore_command(sources: tuple[Path, ...], requests_dir: Path) -> str:
+    """Return a restore_command that copies each WAL file from the first of `sources` that has it.
 
+    Each request first appends a byte to the file of the same name in `requests_dir`, so that the caller can follow
+    the server's progress.
 
-def restore_command(sources: tuple[Path, ...], asked: Path) -> str:
-    """A `restore_command` that copies each log file from the first of `sources` that has it.
-
-    At each request it first adds a byte to the file of the same name in `asked`, which shows the caller how
-    far the server has come.
-
-    If a file exists but can't be copied (the disk is full), the server ends. PostgreSQL would take any status
-    up to 125 for the end of the log, and open without commits that were acknowledged.
+    If a file exists but can't be copied (the disk is full), the exit status makes the server abort. PostgreSQL would
+    treat any status up to 125 as the end of the WAL, and open without some acknowledged commits.
     """
-    steps = [f"echo >> {shell_quote(asked)}/%f"]
+    steps = [f"echo >> {shell_quote(requests_dir)}/%f"]
     for source in sources:
-        wanted = f"{shell_quote(source)}/%f"
-        copied = f'cp {wanted} "%p" && exit 0; test ! -f {wanted} || exit {LOG_UNREADABLE}'
-        steps.append(f"if test -f {wanted}; then {copied}; fi")
+        wal_file = f"{shell_quote(source)}/%f"
+        copy_command = f'cp {wal_file} "%p" && exit 0; test ! -f {wal_file} || exit {EXIT_WAL_UNREADABLE}'
+        steps.append(f"if test -f {wal_file}; then {copy_command}; fi")
     return "; ".join([*steps, "exit 1"])
 
 
@@ -220,14 +224,14 @@ def shell_quote(path: Path) -> str:
     return "'" + str(path).replace("'", "'\\''").replace("%", "%%") + "'"
 
 
-def _line(item: tuple[str, str]) -> str:
-    return f"{item[0]} = {quote(item[1])}"
+def _format_setting(item: tuple[str, str]) -> str:
+    return f"{item[0]} = {quote_setting(item[1])}"
 
 
-def is_true(value: str) -> bool:
+def parse_bool(value: str) -> bool:
     return value.strip().lower() in {"1", "on", "true", "yes", "t", "y"}
 
 
-def as_json(value: object) -> str:
-    """The JSON format of the plane's own small files."""
+def format_json(value: object) -> str:
+    """Serialize a value in the format of the data plane's state files."""
     return json.dumps(value, indent=1, sort_keys=True) + "\n"

@@ -1,4 +1,4 @@
-"""The administrator's connections: with a deadline on every statement, and kept between measurements."""
+"""The administrator's connections to a cluster's servers. They are cached, and every statement has a timeout."""
 
 from __future__ import annotations
 
@@ -13,19 +13,19 @@ from time import monotonic
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError
-from aurora_lab.emulator.runtime.later import psycopg
+from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
 RV = TypeVar("RV")
-Kept = TypeVar("Kept")
+ConnectionT = TypeVar("ConnectionT")
 
-ADMINISTRATOR = "rdsadmin"
+ADMIN_USER = "rdsadmin"
 ADMIN_DATABASE = "rdsadmin"
-"""The administrator's own database, as on Aurora: a learner may drop `postgres`."""
-STATEMENT_SECONDS = 10.0
-"""Deadline of a statement. A frozen server keeps its connections open and never answers."""
-CONNECT_SECONDS = 2
+"""The administrator has a separate database, as on Aurora, because a learner may drop `postgres`."""
+STATEMENT_TIMEOUT_SECONDS = 10.0
+"""Enforced by the client, because a frozen server keeps its connections open and never answers."""
+CONNECT_TIMEOUT_SECONDS = 2
 """The shortest `connect_timeout` that libpq accepts."""
-APPLICATION = "aurora-lab"
+APPLICATION_NAME = "aurora-lab"
 WRONG_PASSWORD = "password authentication failed"
 
 Address = tuple[str, int]
@@ -33,37 +33,37 @@ Address = tuple[str, int]
 if TYPE_CHECKING:
     _Connection = psycopg.Connection[tuple[Any, ...]]
 else:
-    _Connection = object  # until the first connection: see `_with_psycopg`
+    _Connection = object  # psycopg is imported at the first connection: see `_connection_class`.
 
 
 class AdminConnection(_Connection):
     """A connection that is closed if the server doesn't answer within `seconds`."""
 
-    seconds = STATEMENT_SECONDS
+    seconds = STATEMENT_TIMEOUT_SECONDS
 
     def wait(self, gen: Generator[int, int, RV], interval: float = 0.1, timeout: float | None = None) -> RV:
-        """Run psycopg's wait generator with a deadline. Raises psycopg.OperationalError past it."""
+        """Run psycopg's wait generator, and raise psycopg.OperationalError on timeout."""
         deadline = monotonic() + (self.seconds if timeout is None else timeout)
         try:
-            wanted = next(gen)
+            events = next(gen)
             with selectors.DefaultSelector() as selector:
-                selector.register(self.pgconn.socket, wanted)
+                selector.register(self.pgconn.socket, events)
                 while True:
-                    found = selector.select(min(interval, max(0.0, deadline - monotonic())))
-                    ready = found[0][1] if found else 0
+                    selected = selector.select(min(interval, max(0.0, deadline - monotonic())))
+                    ready = selected[0][1] if selected else 0
                     if not ready and monotonic() > deadline:
                         self.pgconn.finish()
                         raise psycopg.OperationalError(f"no answer within {self.seconds:g} s")
-                    previous, wanted = wanted, gen.send(ready)
-                    if wanted != previous:
-                        selector.modify(self.pgconn.socket, wanted)
-        except StopIteration as ended:
-            value: RV = ended.value
+                    previous, events = events, gen.send(ready)
+                    if events != previous:
+                        selector.modify(self.pgconn.socket, events)
+        except StopIteration as stop:
+            value: RV = stop.value
             return value
 
 
 @cache
-def _with_psycopg() -> type[AdminConnection]:
+def _connection_class() -> type[AdminConnection]:
     return type("AdminConnection", (AdminConnection, psycopg.Connection), {})
 
 
@@ -72,11 +72,11 @@ def connect(
     password: str,
     *,
     dbname: str = ADMIN_DATABASE,
-    user: str = ADMINISTRATOR,
+    user: str = ADMIN_USER,
     sslmode: str = "disable",
-    seconds: float = STATEMENT_SECONDS,
+    seconds: float = STATEMENT_TIMEOUT_SECONDS,
 ) -> AdminConnection:
-    """An autocommit connection that ignores this process's PG* variables. Raises psycopg.Error."""
+    """Open an autocommit connection that ignores this process's PG* variables. Raise psycopg.Error."""
     host, port = address
     options = {
         "host": host,
@@ -85,8 +85,8 @@ def connect(
         "password": password,
         "dbname": dbname,
         "sslmode": sslmode,
-        "connect_timeout": str(CONNECT_SECONDS),
-        "application_name": APPLICATION,
+        "connect_timeout": str(CONNECT_TIMEOUT_SECONDS),
+        "application_name": APPLICATION_NAME,
         # Each of these would otherwise come from a PG* variable that the learner may have set.
         "hostaddr": socket.gethostbyname(host),
         "options": "",
@@ -96,122 +96,128 @@ def connect(
         "client_encoding": "utf8",
         "sslrootcert": "",
         "sslnegotiation": "postgres",
-        # Another program that listens on a dead server's port doesn't learn the password.
+        # Don't reveal the password to another program that listens on a dead server's port.
         "require_auth": "scram-sha-256",
     }
-    known = {option.keyword.decode() for option in psycopg.pq.Conninfo.get_defaults()}
+    supported = {option.keyword.decode() for option in psycopg.pq.Conninfo.get_defaults()}
     conninfo = psycopg.conninfo.make_conninfo(
-        **{name: value for name, value in options.items() if name in known}
+        **{name: value for name, value in options.items() if name in supported}
     )
-    connection = _with_psycopg().connect(conninfo, autocommit=True, prepare_threshold=None)
+    connection = _connection_class().connect(conninfo, autocommit=True, prepare_threshold=None)
     connection.seconds = seconds
     return connection
 
 
-class KeptSessions(ABC, Generic[Kept]):
-    """Keeps one connection to each instance, and reconnects when it is lost. Safe to share between threads."""
+class SessionCache(ABC, Generic[ConnectionT]):
+    """Keeps one connection to each instance, and reconnects when it is lost. Thread-safe."""
 
     def __init__(self, address_of: Callable[[str], Address | None], password: str) -> None:
-        self._address_of = address_of
+        self._resolve_address = address_of
         self._password = password
-        self._guard = threading.Lock()
-        self._kept: dict[str, Kept] = {}
+        self._locks_lock = threading.Lock()
+        self._connections: dict[str, ConnectionT] = {}
         self._locks: dict[str, threading.Lock] = {}
 
     @abstractmethod
-    def rows(
-        self, name: str, sql: str, *parameters: Any, seconds: float = STATEMENT_SECONDS
+    def query(
+        self, name: str, sql: str, *parameters: Any, seconds: float = STATEMENT_TIMEOUT_SECONDS
     ) -> Sequence[Any]:
-        """Run one statement and return its rows. Raises NotReachableError, ClusterError."""
+        """Run one statement and return its rows. Raise NotReachableError or ClusterError."""
 
     @abstractmethod
-    def _end(self, kept: Kept) -> None:
+    def _close_connection(self, cached: ConnectionT) -> None:
         """Close a connection, if it is open."""
 
-    def _address(self, name: str) -> Address:
-        address = self._address_of(name)
+    def _require_address(self, name: str) -> Address:
+        address = self._resolve_address(name)
         if address is None:
             raise NotReachableError(f"The server of {name} does not run.")
         return address
 
-    def drop(self, name: str) -> None:
-        """Close the kept connection of an instance whose server ends."""
-        with self._lock(name):
-            if (kept := self._kept.pop(name, None)) is not None:
-                self._end(kept)
+    def disconnect(self, name: str) -> None:
+        """Close the cached connection to an instance, if there is one."""
+        with self._instance_lock(name):
+            if (cached := self._connections.pop(name, None)) is not None:
+                self._close_connection(cached)
 
     def close(self) -> None:
-        for name in list(self._kept):
-            self.drop(name)
+        for name in list(self._connections):
+            self.disconnect(name)
 
-    def _lock(self, name: str) -> threading.Lock:
-        with self._guard:
+    def _instance_lock(self, name: str) -> threading.Lock:
+        with self._locks_lock:
             return self._locks.setdefault(name, threading.Lock())
 
 
-class Sessions(KeptSessions[AdminConnection]):
+class PostgreSqlSessions(SessionCache[AdminConnection]):
     """The administrator's connections to PostgreSQL."""
 
     def open(self, name: str, **options: Any) -> AdminConnection:
-        """A new connection, which the caller closes. Raises NotReachableError."""
-        address = self._address(name)
+        """Open an uncached connection, which the caller must close. Raise NotReachableError."""
+        address = self._require_address(name)
         try:
             return connect(address, options.pop("password", None) or self._password, **options)
         except psycopg.Error as error:
-            raise NotReachableError(f"The server of {name} does not answer ({first_line(error)}).") from error
+            raise NotReachableError(
+                f"The server of {name} does not answer ({first_error_line(error)})."
+            ) from error
 
     @contextmanager
-    def use(self, name: str, seconds: float = STATEMENT_SECONDS) -> Iterator[AdminConnection]:
-        """The kept connection, for one statement or a few; each may take `seconds`.
+    def cached_connection(
+        self, name: str, seconds: float = STATEMENT_TIMEOUT_SECONDS
+    ) -> Iterator[AdminConnection]:
+        """Yield the cached connection for a few statements, each with a timeout of `seconds`.
 
-        Raises NotReachableError if the server doesn't answer, ClusterError if it refuses a statement.
+        Raise NotReachableError if the server doesn't answer, or ClusterError if a statement fails.
         """
-        with self._lock(name):
-            connection = self._kept.pop(name, None)
+        with self._instance_lock(name):
+            connection = self._connections.pop(name, None)
             try:
-                if connection is None or not self._usable(connection, name):
+                if connection is None or not self._is_usable(connection, name):
                     connection = self.open(name)
                 connection.seconds = seconds
                 yield connection
             except psycopg.Error as error:
-                lost = connection is None or connection.broken or connection.closed
-                if lost:
-                    message = f"The server of {name} does not answer ({first_line(error)})."
+                is_lost = connection is None or connection.broken or connection.closed
+                if is_lost:
+                    message = f"The server of {name} does not answer ({first_error_line(error)})."
                     raise NotReachableError(message) from error
-                raise ClusterError(f"{name}: {first_line(error)}") from error
+                raise ClusterError(f"{name}: {first_error_line(error)}") from error
             finally:
                 if connection is not None and not connection.closed:
-                    self._kept[name] = connection
+                    self._connections[name] = connection
 
-    def rows(self, name: str, sql: str, *parameters: Any, seconds: float = STATEMENT_SECONDS) -> list[Any]:
-        with self.use(name, seconds) as connection:
+    def query(
+        self, name: str, sql: str, *parameters: Any, seconds: float = STATEMENT_TIMEOUT_SECONDS
+    ) -> list[Any]:
+        with self.cached_connection(name, seconds) as connection:
             cursor = connection.execute(sql.encode(), parameters or None)
             return cursor.fetchall() if cursor.description else []
 
-    def _end(self, kept: AdminConnection) -> None:
+    def _close_connection(self, cached: AdminConnection) -> None:
         with suppress(psycopg.Error):
-            kept.close()
+            cached.close()
 
-    def _usable(self, connection: AdminConnection, name: str) -> bool:
-        """Whether a connection is open, and leads to the instance's present server."""
+    def _is_usable(self, connection: AdminConnection, name: str) -> bool:
+        """Return whether a connection is open and goes to the instance's current server."""
         if connection.closed or connection.broken:
             return False
         # On an idle connection, the server sends nothing until it ends the session.
         with selectors.DefaultSelector() as selector:
             selector.register(connection.fileno(), selectors.EVENT_READ)
-            silent = not selector.select(0)
-        if silent and self._address_of(name) == (connection.info.host, connection.info.port):
+            is_silent = not selector.select(0)
+        if is_silent and self._resolve_address(name) == (connection.info.host, connection.info.port):
             return True
         connection.close()
         return False
 
 
-def verifier(connection: psycopg.Connection[Any], user: str, password: str) -> str:
-    """The SCRAM verifier to store for a password, so that no server log ever shows the password."""
-    made = connection.pgconn.encrypt_password(password.encode(), user.encode(), b"scram-sha-256")
-    return made.decode()
+def scram_verifier(connection: psycopg.Connection[Any], user: str, password: str) -> str:
+    """Return the SCRAM verifier of a password. Sending that keeps the password out of server logs."""
+    encrypted = connection.pgconn.encrypt_password(password.encode(), user.encode(), b"scram-sha-256")
+    return encrypted.decode()
 
 
-def first_line(error: psycopg.Error) -> str:
+def first_error_line(error: psycopg.Error) -> str:
     lines = str(error).strip().splitlines()
     return lines[0] if lines else type(error).__name__

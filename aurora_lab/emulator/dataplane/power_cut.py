@@ -1,13 +1,13 @@
-"""Opens the volume after the machine itself has failed: from flushed files, not from an instance's folder.
+"""Recovers a volume after the machine has restarted, from flushed files instead of an instance's folder.
 
-Instances don't flush their files (`fsync=off`). If only processes die, nothing is lost: the operating system
-has what they wrote. If the machine loses its power, a file may be whole, torn or old, and no check can tell.
-The flushed files are the storage nodes' log, the backup's bases and log, and the small files about them. So
-after a restart of the machine, the first writer is made from these files, and the readers from that writer.
+Instances don't flush their files (`fsync=off`). If only processes die, nothing is lost, because the operating
+system has what they wrote. After a power cut, a file may be intact, torn or outdated, and no check can tell.
+Only the storage nodes' WAL, the continuous backup and their state files are flushed. So after a reboot the first
+writer is rebuilt from those, and the readers are copied from that writer.
 
-    volume/boot.json    the machine's boot in which the instances' folders were written; `gone`: they were of
-                        an earlier boot, and no writer has opened the volume since
-    NAME.old-…          the instances' earlier data; removed when the volume has been opened
+    volume/boot.json    the boot in which the instances' folders were written; `gone` means that they were from
+                        an earlier boot, and that no writer has opened the volume since
+    NAME.old-…          the instances' earlier data; removed once the volume has been opened
 """
 
 from __future__ import annotations
@@ -17,105 +17,105 @@ import logging
 from pathlib import Path
 from secrets import token_hex
 
-from aurora_lab.emulator.dataplane.backup import Backup
-from aurora_lab.emulator.dataplane.configuration import as_json
-from aurora_lab.emulator.dataplane.layout import Writership
-from aurora_lab.emulator.dataplane.servers import Servers
+from aurora_lab.emulator.dataplane.configuration import format_json
+from aurora_lab.emulator.dataplane.layout import WriterState
+from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
 from aurora_lab.emulator.dataplane.storage_nodes import StorageNodes
+from aurora_lab.emulator.dataplane.wal_archiver import WalArchiver
 from aurora_lab.emulator.runtime import processes
 
 log = logging.getLogger(__name__)
 
 
-def note(servers: Servers, *, gone: bool = False) -> None:
-    """Record the machine's present boot as the one in which the folders were written."""
-    value = {"boot": processes.boot_id(), "gone": gone}
-    servers.runtime.write(servers.layout.boot, as_json(value), flush=True)
+def record_boot_id(servers: PostgreSqlServers, *, needs_rebuild: bool = False) -> None:
+    """Record the machine's current boot as the one in which the instances' folders were written."""
+    value = {"boot": processes.boot_id(), "gone": needs_rebuild}
+    servers.runtime.write(servers.layout.boot_file, format_json(value), flush=True)
 
 
-def outlived(servers: Servers) -> bool:
-    """Whether the machine was restarted since the instances' folders were written.
+def has_rebooted(servers: PostgreSqlServers) -> bool:
+    """Return whether the machine has restarted since the instances' folders were written.
 
-    False if that is unknown: a volume of an earlier release is used as it is, once.
+    Return False if that is unknown, so a volume of an earlier release is used as it is, once.
     """
-    known, now = _known(servers).get("boot"), processes.boot_id()
-    return bool(known and now and known != now)
+    recorded, current = _read_boot_file(servers).get("boot"), processes.boot_id()
+    return bool(recorded and current and recorded != current)
 
 
-def must_rebuild(servers: Servers, nodes: StorageNodes, backup: Backup) -> bool:
-    """Whether the next writer has to be made from the volume. Then no instance has any data.
+def invalidate_after_reboot(servers: PostgreSqlServers, nodes: StorageNodes, backup: WalArchiver) -> bool:
+    """After a reboot, set the instances' data aside. Return whether the next writer must be rebuilt.
 
-    Call it before the volume is opened. Restartable. Raises NoReadQuorumError, and then nothing has changed.
+    Call it before the volume is opened. Restartable. If it raises NoReadQuorumError, nothing has changed.
     """
     layout = servers.layout
-    if not nodes.synchronous or not layout.volume.is_dir():
-        return False  # An RDS DB instance has no volume.
-    if not outlived(servers):
-        gone = bool(_known(servers).get("gone"))
-        if not layout.boot.exists():
-            note(servers)
-        return gone
+    if not nodes.synchronous_standby_names or not layout.volume.is_dir():
+        return False  # An RDS instance has no volume.
+    if not has_rebooted(servers):
+        needs_rebuild = bool(_read_boot_file(servers).get("gone"))
+        if not layout.boot_file.exists():
+            record_boot_id(servers)
+        return needs_rebuild
     if not nodes.records.epoch():
-        _renew_seed(servers)
-        note(servers)
+        _recreate_seed(servers)
+        record_boot_id(servers)
         return False
     nodes.require_read_quorum()
     nodes.stop()
-    backup.take(None)
-    if backup.archive.gap() or not Path(backup.archive.contents().bases[-1].data).is_dir():
-        # The volume was opened less than a second earlier: it has only its own files, which may be whole.
-        log.warning("The machine has failed, and the backup of %s has no base yet.", layout.folder)
-        note(servers)
+    backup.archive_commits(None)
+    if backup.archive.has_gap() or not Path(backup.archive.manifest().bases[-1].data).is_dir():
+        # The volume was open for less than a second. Only the instance's files exist, and they may be intact.
+        log.warning("The machine has restarted, and %s has no base backup yet.", layout.folder)
+        record_boot_id(servers)
         return False
-    log.warning("The machine was started again: %s is opened from its storage nodes' log.", layout.folder)
-    for name in layout.names():
+    log.warning("The machine has restarted: recovering %s from its storage nodes' WAL.", layout.folder)
+    for name in layout.instance_names():
         servers.kill(name)
-    for folder in (layout.seed, *map(layout.data, layout.names())):
+    for folder in (layout.seed, *map(layout.data_dir, layout.instance_names())):
         if folder.exists():
             folder.rename(folder.with_name(f"{folder.name}.old-{token_hex(4)}"))
-    layout.set_writership(Writership())
-    note(servers, gone=True)
+    layout.set_writer_state(WriterState())
+    record_boot_id(servers, needs_rebuild=True)
     return True
 
 
-def settle(servers: Servers) -> None:
+def remove_invalidated_data(servers: PostgreSqlServers) -> None:
     """Remove the instances' earlier data once the volume has been opened.
 
     Call it while `writer.json` still records the promotion, so that a restart repeats it.
     """
-    if not _known(servers).get("gone"):
+    if not _read_boot_file(servers).get("gone"):
         return
-    note(servers)
+    record_boot_id(servers)
     for parent in (servers.layout.volume, servers.layout.instances):
         for folder in parent.glob("*.old-*"):
             servers.runtime.remove_tree(folder)
 
 
-def forget_copies(servers: Servers) -> None:
-    """Remove a secondary cluster's instances from an earlier boot of the machine: they are copied again."""
-    if outlived(servers):
-        for name in servers.layout.names():
+def reset_secondary_after_reboot(servers: PostgreSqlServers) -> None:
+    """After a reboot, remove the data of a secondary cluster's instances, so that they are copied again."""
+    if has_rebooted(servers):
+        for name in servers.layout.instance_names():
             servers.kill(name)
-            servers.discard(servers.layout.data(name))
-    elif servers.layout.boot.exists():
+            servers.remove_data_dir(servers.layout.data_dir(name))
+    elif servers.layout.boot_file.exists():
         return
-    note(servers)
+    record_boot_id(servers)
 
 
-def _renew_seed(servers: Servers) -> None:
+def _recreate_seed(servers: PostgreSqlServers) -> None:
     """Copy the template again for a volume that no writer has opened. A restored volume has been flushed."""
-    layout, birth = servers.layout, servers.layout.birth()
-    if birth is None or not birth.first_log or not birth.template.is_dir():
+    layout, bootstrap = servers.layout, servers.layout.bootstrap_record()
+    if bootstrap is None or not bootstrap.first_segment or not bootstrap.template.is_dir():
         return
-    copying = layout.new(layout.seed)
-    servers.runtime.copy_tree(birth.template, copying)
-    servers.discard(layout.seed)
-    copying.rename(layout.seed)
+    temp_dir = layout.temp_path(layout.seed)
+    servers.runtime.copy_tree(bootstrap.template, temp_dir)
+    servers.remove_data_dir(layout.seed)
+    temp_dir.rename(layout.seed)
 
 
-def _known(servers: Servers) -> dict[str, object]:
+def _read_boot_file(servers: PostgreSqlServers) -> dict[str, object]:
     try:
-        found: dict[str, object] = json.loads(servers.layout.boot.read_text(encoding="utf-8"))
+        stored: dict[str, object] = json.loads(servers.layout.boot_file.read_text(encoding="utf-8"))
     except FileNotFoundError:
         return {}
-    return found
+    return stored

@@ -1,4 +1,4 @@
-"""Readers: made from the writer, brought back after another role, and pointed at a new writer."""
+"""Creates readers, rewinds former writers into readers, and repoints readers at a new writer."""
 
 from __future__ import annotations
 
@@ -10,43 +10,43 @@ from functools import partial
 from pathlib import Path
 from time import sleep
 
-from aurora_lab.emulator.dataplane.cluster_servers import Notes
+from aurora_lab.emulator.dataplane.cluster_servers import EventMessages
 from aurora_lab.emulator.dataplane.connections import WRONG_PASSWORD
-from aurora_lab.emulator.dataplane.layout import STANDBY_SIGNAL, StartedInstance, is_storage
-from aurora_lab.emulator.dataplane.log_copies import bring_log
-from aurora_lab.emulator.dataplane.quorum import NAMES
-from aurora_lab.emulator.dataplane.servers import Servers
-from aurora_lab.emulator.dataplane.template import control_value
+from aurora_lab.emulator.dataplane.layout import STANDBY_SIGNAL, InstanceRecord, is_storage_server
+from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
+from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
+from aurora_lab.emulator.dataplane.template import parse_controldata_field
 from aurora_lab.emulator.dataplane.types import (
     ClusterError,
     InstanceSpec,
     NotReachableError,
     NotTheWriterError,
 )
+from aurora_lab.emulator.dataplane.wal_files import copy_wal_for_lagging_nodes
 from aurora_lab.emulator.runtime.base import ServerStartError, ToolError
-from aurora_lab.emulator.runtime.patience import POLL_SECONDS, Patience, wait_until
-from aurora_lab.emulator.runtime.ports import is_free
+from aurora_lab.emulator.runtime.ports import is_port_free
+from aurora_lab.emulator.runtime.timeouts import POLL_SECONDS, StallTimeout, wait_until
 
 log = logging.getLogger(__name__)
 
-STREAM_SECONDS = 8.0
-"""How long a reader may do nothing before it streams; it takes some 20 ms. After that it is made again."""
-TOGETHER_SECONDS = 0.5
-"""How long after the last reader that has found a new writer the others are looked after one by one."""
-_HAVE_REPLAYED = """
+STREAM_STALL_SECONDS = 8.0
+"""How long a reader may make no progress toward streaming before it is recreated. It normally needs about 20 ms."""
+REPOINT_STALL_SECONDS = 0.5
+"""How long to wait for one more reader to stream from a new writer, before handling the rest one by one."""
+_CAUGHT_UP_READERS_SQL = """
     SELECT application_name FROM pg_stat_replication
     WHERE usename = 'rdsrepladmin' AND state = 'streaming' AND replay_lsn >= %s::pg_lsn
 """
-_IS_SENT_TO = (
+_WAL_SENDER_SQL = (
     "SELECT pid FROM pg_stat_replication WHERE application_name = %s AND state IN ('catchup', 'streaming')"
 )
-_RECEIVES = """
+_WAL_RECEIVER_SQL = """
     SELECT sender_host, sender_port FROM pg_stat_wal_receiver
     WHERE pg_last_wal_replay_lsn() >= %s::pg_lsn
 """
-_IS_TOLD = "SELECT WHERE current_setting('primary_conninfo') = %s"
-_REPLAYED = "SELECT pg_last_wal_replay_lsn()::text"
-HOPELESS = re.compile(
+_HAS_CONNINFO_SQL = "SELECT WHERE current_setting('primary_conninfo') = %s"
+_REPLAY_LSN_SQL = "SELECT pg_last_wal_replay_lsn()::text"
+UNRECOVERABLE_REPLICATION_ERROR = re.compile(
     ".*(requested WAL segment .* has already been removed"
     "|forked off current database system timeline"
     "|requested starting point .* is not in this server's history"
@@ -55,372 +55,388 @@ HOPELESS = re.compile(
     "|database system identifier differs"
     "|recovery has paused).*"
 )
-"""Messages in a server's log that mean that it can never stream from its writer."""
+"""Matches server log lines that mean that a standby can never stream from its writer."""
 
 
-def start_reader(servers: Servers, spec: InstanceSpec, writer: str) -> Notes:
-    """Make an instance a reader that streams from the running writer, whatever it was before.
+def start_reader(servers: PostgreSqlServers, spec: InstanceSpec, writer: str) -> EventMessages:
+    """Make an instance a reader that streams from the running writer, whatever its previous role.
 
-    Tried in this order, the quickest first: use the running server; start it on its data; rewind a former
-    writer's data; copy the template, if the writer has all log since; copy the writer.
+    The methods are tried from the fastest to the slowest: repoint the running server, start it on its data, rewind a
+    former writer's data, copy the template if the writer has all WAL since, and take a base backup of the writer.
 
-    Raises ServerStartError, NotReachableError, NotTheWriterError, ToolError.
+    Raise ServerStartError, NotReachableError, NotTheWriterError or ToolError.
     """
     name, layout = spec.name, servers.layout
-    _check_writer(servers, name, writer)
-    if not servers.can_read(layout.data(name)):
+    _validate_writer_role(servers, name, writer)
+    if not servers.is_compatible_data_dir(layout.data_dir(name)):
         servers.kill(name)  # Its data are from before an upgrade.
-        servers.discard(layout.data(name))
-    servers.adopt_spec(spec)
-    servers.sweep(*layout.rubbish(layout.data(name)))
+        servers.remove_data_dir(layout.data_dir(name))
+    servers.save_spec(spec)
+    servers.remove_stale_files(*layout.stale_files(layout.data_dir(name)))
     if servers.find(name) is not None:
         try:
-            servers.await_ready(name)
-            if servers.in_recovery(name) and follow_running(servers, spec, writer):
+            servers.wait_until_ready(name)
+            if servers.is_in_recovery(name) and repoint_and_wait(servers, spec, writer):
                 return ()
         except _WriterGoneError:
             raise
         except NotReachableError as error:
-            _require_writer(servers, name, writer, error)  # Otherwise the reader hangs, or has just ended.
+            _require_running_writer(
+                servers, name, writer, error
+            )  # If the writer runs, the reader hangs or has just exited.
         servers.kill(name)
-    if layout.data(name).exists() and not layout.is_standby(name):
-        _rewind(servers, name, writer)
-    if layout.data(name).exists() or _copy_template(servers, name, writer):
+    if layout.data_dir(name).exists() and not layout.is_standby(name):
+        _rewind_former_writer(servers, name, writer)
+    if layout.data_dir(name).exists() or _copy_template(servers, name, writer):
         try:
             return _start_and_stream(servers, spec, writer)
         except _WriterGoneError:
             raise
         except ClusterError as error:
-            _require_writer(servers, name, writer, error)
-            log.warning("%s It is made anew.", error)
+            _require_running_writer(servers, name, writer, error)
+            log.warning("%s Recreating it from the writer.", error)
             servers.kill(name)
         except ServerStartError as error:
-            if not is_free("127.0.0.1", spec.port):
+            if not is_port_free("127.0.0.1", spec.port):
                 raise
-            log.warning("%s It is made anew.", error)
-    _copy(servers, name, writer)
+            log.warning("%s Recreating it from the writer.", error)
+    _copy_writer(servers, name, writer)
     return _start_and_stream(servers, spec, writer)
 
 
-def follow_running(servers: Servers, spec: InstanceSpec, writer: str) -> bool:
-    """Have a running reader stream from the writer without a restart; False if it can't follow that way."""
+def repoint_and_wait(servers: PostgreSqlServers, spec: InstanceSpec, writer: str) -> bool:
+    """Repoint a running reader without a restart, and wait until it streams. Return False if that fails."""
     name = spec.name
-    said = _Log(servers.layout.log(name))
-    if not point(servers, name, writer) or not _streams_soon(servers, name, writer, said):
+    server_log = _ServerLogTail(servers.layout.server_log(name))
+    if not repoint_reader(servers, name, writer) or not _wait_for_streaming(
+        servers, name, writer, server_log
+    ):
         return False
-    _let_lag(servers, name, servers.primary_conninfo(name, writer))
+    _enable_replica_lag(servers, name, servers.primary_conninfo(name, writer))
     return True
 
 
-def point(servers: Servers, name: str, writer: str) -> bool:
-    """Tell a running reader to stream from the writer, and don't wait; False if it needs a restart for that.
+def repoint_reader(servers: PostgreSqlServers, name: str, writer: str) -> bool:
+    """Point a running reader at the writer, without waiting. Return False if it needs a restart instead.
 
-    Raises NotReachableError.
+    Raise NotReachableError.
     """
-    record = servers.layout.record(name)
+    record = servers.layout.instance_record(name)
     limits = record.limits if record is not None else {}
-    floors = servers.layout.limits().now
-    if any(limits.get(limit, 0) < value for limit, value in floors.items()):
-        return False  # Only a restart can raise its limits; it would stop replaying.
+    min_limits = servers.layout.writer_limits().current
+    if any(limits.get(limit, 0) < value for limit, value in min_limits.items()):
+        return False  # It would stop replaying, and only a restart can raise its limits.
     primary = servers.primary_conninfo(name, writer)
-    changed = servers.write_configuration(servers.layout.data(name), name, primary=primary)
-    # A region may have been killed between writing the file and having it read.
-    if changed or not servers.sessions.rows(name, _IS_TOLD, primary):
-        servers.need(name).reload()
+    changed = servers.write_postgresql_conf(servers.layout.data_dir(name), name, primary=primary)
+    # The region may have been killed between writing the file and reloading it.
+    if changed or not servers.sessions.query(name, _HAS_CONNINFO_SQL, primary):
+        servers.require_running(name).reload()
     return True
 
 
-def lead_over(servers: Servers, names: Collection[str], writer: str) -> set[str]:
-    """Point running readers at a new writer, and wait for all together. Returns those that stream from it.
+def repoint_all_and_wait(servers: PostgreSqlServers, names: Collection[str], writer: str) -> set[str]:
+    """Repoint running readers at a new writer, and wait for all together. Return those that stream from it.
 
-    Only the writer is asked, and for one position: log that is written for each reader goes to all the others, too.
-    No error is raised, because `start_reader` meets the same one, and deals with it.
+    Only the writer is queried, and for a single LSN, because the WAL written for each reader's check would go to all
+    the others, too. Errors are ignored, because `start_reader` meets and handles the same ones.
     """
-    told: set[str] = set()
+    repointed: set[str] = set()
     streaming: set[str] = set()
     for name in names:
         with suppress(ClusterError):
-            if point(servers, name, writer):
-                told.add(name)
-    if not told:
+            if repoint_reader(servers, name, writer):
+                repointed.add(name)
+    if not repointed:
         return set()
     try:
-        ((reached,),) = servers.sessions.rows(writer, servers.end_of_log())
+        ((end_lsn,),) = servers.sessions.query(writer, servers.end_of_wal_query())
 
-        def all_stream() -> bool:
-            streaming.update(name for (name,) in servers.sessions.rows(writer, _HAVE_REPLAYED, reached))
-            return told <= streaming
+        def are_all_streaming() -> bool:
+            streaming.update(
+                name for (name,) in servers.sessions.query(writer, _CAUGHT_UP_READERS_SQL, end_lsn)
+            )
+            return repointed <= streaming
 
-        wait_until(all_stream, TOGETHER_SECONDS, 4 * POLL_SECONDS, lambda: len(streaming))
-        for name in told & streaming:
-            _let_lag(servers, name, servers.primary_conninfo(name, writer))
+        wait_until(are_all_streaming, REPOINT_STALL_SECONDS, 4 * POLL_SECONDS, lambda: len(streaming))
+        for name in repointed & streaming:
+            _enable_replica_lag(servers, name, servers.primary_conninfo(name, writer))
     except ClusterError:
         return set()
-    return told & streaming
+    return repointed & streaming
 
 
-def let_go(servers: Servers, but: Collection[str]) -> None:
-    """Have the running readers stop following their writer, which is about to be replaced. They stay open.
+def detach_readers(servers: PostgreSqlServers, exclude: Collection[str]) -> None:
+    """Stop the running readers' replication, because their writer is about to be replaced. They stay open.
 
-    Each would start a process ten times a second to ask for it, and slow down the promotion.
+    Otherwise each would start a WAL receiver ten times a second, and slow down the promotion.
     """
-    for name in (record.spec.name for record in running_readers(servers) if record.spec.name not in but):
-        servers.write_configuration(servers.layout.data(name), name)
+    for name in (record.spec.name for record in running_readers(servers) if record.spec.name not in exclude):
+        servers.write_postgresql_conf(servers.layout.data_dir(name), name)
         if (server := servers.find(name)) is not None:
             server.reload()
 
 
-def running_readers(servers: Servers) -> list[StartedInstance]:
+def running_readers(servers: PostgreSqlServers) -> list[InstanceRecord]:
     layout = servers.layout
-    names = [name for name in layout.names() if layout.is_standby(name) and not is_storage(name)]
-    names = [name for name in names if servers.can_read(layout.data(name))]
-    records = [layout.record(name) for name in names]
+    names = [
+        name for name in layout.instance_names() if layout.is_standby(name) and not is_storage_server(name)
+    ]
+    names = [name for name in names if servers.is_compatible_data_dir(layout.data_dir(name))]
+    records = [layout.instance_record(name) for name in names]
     return [record for record in records if record is not None and servers.find(record.spec.name) is not None]
 
 
-def raise_limits(servers: Servers, limits: Mapping[str, int]) -> None:
+def restart_for_higher_limits(servers: PostgreSqlServers, limits: Mapping[str, int]) -> None:
     """Restart the readers whose limits are below `limits`, which the writer has or is about to have.
 
     Restartable: a file lists the readers to restart until all of them run again.
     """
     layout = servers.layout
-    low = [
+    too_low = [
         record.spec.name
         for record in running_readers(servers)
         if any(record.limits.get(name, 0) < value for name, value in limits.items())
     ]
-    # A reader that hasn't opened yet may wait for log of the writer, which waits for it here. It is stopped
-    # now, and started later like any reader that doesn't run.
-    for name in [name for name in low if not _is_open(servers, name)]:
+    # A reader that isn't open yet may be waiting for the writer's WAL, while the writer waits for it here. Stop it
+    # now; it is started later like any stopped reader.
+    for name in [name for name in too_low if not _accepts_connections(servers, name)]:
         servers.stop(name)
-        low.remove(name)
-        layout.set_restarting([each for each in layout.restarting() if each != name])
-    begun = layout.restarting()
-    names = [*begun, *(name for name in low if name not in begun)]
+        too_low.remove(name)
+        layout.set_restarting_readers([other for other in layout.restarting_readers() if other != name])
+    already_restarting = layout.restarting_readers()
+    names = [*already_restarting, *(name for name in too_low if name not in already_restarting)]
     if not names:
         return
-    layout.set_limits(limits)
-    layout.set_restarting(names)
+    layout.set_writer_limits(limits)
+    layout.set_restarting_readers(names)
     for name in names:
-        record = layout.record(name)
-        if name in low:
+        record = layout.instance_record(name)
+        if name in too_low:
             servers.stop(name)
         if record is not None and layout.is_standby(name) and servers.find(name) is None:
             servers.start(record.spec, reader=True)
-    layout.set_restarting([])
+    layout.set_restarting_readers([])
 
 
-def _is_open(servers: Servers, name: str) -> bool:
-    """Whether a reader accepts connections, and so has all the log that its data need."""
+def _accepts_connections(servers: PostgreSqlServers, name: str) -> bool:
+    """Return whether a reader accepts connections, which means that it has reached a consistent state."""
     try:
-        servers.in_recovery(name)
+        servers.is_in_recovery(name)
     except NotReachableError:
         return False
     return True
 
 
-def lead(servers: Servers, writer: str) -> None:
-    """Point the running readers at their writer; nothing changes for those that follow it already."""
+def reconfigure_readers(servers: PostgreSqlServers, writer: str) -> None:
+    """Give the running readers the writer's address and the replica lag. Those that have both are unaffected."""
     for record in running_readers(servers):
         name = record.spec.name
         primary = servers.primary_conninfo(name, writer)
-        servers.write_configuration(servers.layout.data(name), name, primary=primary, lagging=True)
+        servers.write_postgresql_conf(
+            servers.layout.data_dir(name), name, primary=primary, with_replica_lag=True
+        )
         server = servers.find(name)
         if server is not None:
             server.reload()
 
 
-def _start_and_stream(servers: Servers, spec: InstanceSpec, writer: str) -> Notes:
-    """Start a standby and wait until it streams. Raises ServerStartError, ClusterError."""
-    said = _Log(servers.layout.log(spec.name))
+def _start_and_stream(servers: PostgreSqlServers, spec: InstanceSpec, writer: str) -> EventMessages:
+    """Start a standby and wait until it streams. Raise ServerStartError or ClusterError."""
+    server_log = _ServerLogTail(servers.layout.server_log(spec.name))
     primary = servers.primary_conninfo(spec.name, writer)
     try:
-        notes = servers.start(spec, reader=True, primary=primary)
+        messages = servers.start(spec, reader=True, primary=primary)
     except ServerStartError as error:
         if servers.find(writer) is not None:
             raise
         # Without the writer, a server may wait forever for the end of its base backup.
         message = f"The writer {writer} has died: {spec.name} waits for the next one."
         raise _WriterGoneError(message) from error
-    if not _streams_soon(servers, spec.name, writer, said):
+    if not _wait_for_streaming(servers, spec.name, writer, server_log):
         raise ClusterError(f"{spec.identifier} has started but does not stream from {writer}.")
-    _let_lag(servers, spec.name, primary)
-    return notes
+    _enable_replica_lag(servers, spec.name, primary)
+    return messages
 
 
-def _let_lag(servers: Servers, name: str, primary: str) -> None:
-    """Apply the replica lag to a streaming reader. Earlier, it would also delay a change of timeline."""
-    if servers.write_configuration(servers.layout.data(name), name, primary=primary, lagging=True):
+def _enable_replica_lag(servers: PostgreSqlServers, name: str, primary: str) -> None:
+    """Apply the replica lag to a streaming reader. Applied earlier, it would also delay a timeline switch."""
+    if servers.write_postgresql_conf(
+        servers.layout.data_dir(name), name, primary=primary, with_replica_lag=True
+    ):
         servers.reload(name)
 
 
-def _streams_soon(servers: Servers, name: str, writer: str, said: _Log) -> bool:
-    """Wait until a reader streams from the writer; False after a timeout, or if its log says it never will.
+def _wait_for_streaming(
+    servers: PostgreSqlServers, name: str, writer: str, server_log: _ServerLogTail
+) -> bool:
+    """Wait until a reader streams from the writer. Return False on a stall or an unrecoverable error.
 
-    Raises NotReachableError if one of the two has died.
+    Raise NotReachableError if either server has died.
     """
-    source = servers.need(writer)
+    source = servers.require_running(writer)
     host, port = source.peer_address
-    # A new reader must have replayed the log up to here.
+    # A new reader must replay the WAL up to here.
     try:
-        ((reached,),) = servers.sessions.rows(
-            writer, _REPLAYED if is_storage(writer) else servers.end_of_log()
+        ((end_lsn,),) = servers.sessions.query(
+            writer, _REPLAY_LSN_SQL if is_storage_server(writer) else servers.end_of_wal_query()
         )
     except NotReachableError as error:
         raise _WriterGoneError(f"The writer {writer} does not answer: {name} waits for it.") from error
 
-    def streams() -> bool:
-        # The reader reports `streaming` as soon as it has connected, so the writer is asked, too.
-        if not servers.sessions.rows(writer, _IS_SENT_TO, name):
+    def is_streaming() -> bool:
+        # The reader reports `streaming` as soon as it has connected, so check on the writer, too.
+        if not servers.sessions.query(writer, _WAL_SENDER_SQL, name):
             return False
         try:
-            rows = servers.sessions.rows(name, _RECEIVES, reached)
+            rows = servers.sessions.query(name, _WAL_RECEIVER_SQL, end_lsn)
         except NotReachableError as error:
             if WRONG_PASSWORD not in str(error):
                 raise
             return False  # It has not yet replayed the administrator's password.
         return bool(rows) and tuple(rows[0]) == (host, port)
 
-    def position() -> object:
+    def replay_lsn() -> object:
         with suppress(ClusterError):
-            return servers.sessions.rows(name, _REPLAYED)[0]
+            return servers.sessions.query(name, _REPLAY_LSN_SQL)[0]
         return None
 
-    why, patience = f"nothing has moved for {STREAM_SECONDS:g} s", Patience(STREAM_SECONDS)
-    while not patience.ends(position):
-        # Once is enough: streaming pauses for a moment when the reader reaches the writer's timeline.
-        if streams():
+    reason, timeout = f"no progress for {STREAM_STALL_SECONDS:g} s", StallTimeout(STREAM_STALL_SECONDS)
+    while not timeout.expired(replay_lsn):
+        # Once is enough. Streaming pauses briefly when the reader reaches the writer's timeline.
+        if is_streaming():
             return True
-        if not source.running():
+        if not source.is_running():
             raise _WriterGoneError(f"The writer {writer} has died: {name} waits for the next one.")
-        if hopeless := said.hopeless():
-            why = hopeless
+        if error_line := server_log.find_unrecoverable_error():
+            reason = error_line
             break
         sleep(POLL_SECONDS)
-    log.warning("%s does not stream from %s: %s", name, writer, why)
+    log.warning("%s does not stream from %s: %s", name, writer, reason)
     return False
 
 
-def _check_writer(servers: Servers, name: str, writer: str) -> None:
-    state = servers.layout.writership()
+def _validate_writer_role(servers: PostgreSqlServers, name: str, writer: str) -> None:
+    state = servers.layout.writer_state()
     if state.writer != writer or state.successor is not None or name == writer:
         raise NotTheWriterError(
             f"{name} cannot read from {writer}: the writer is {state.writer or 'nobody'}"
             + (f", and {state.successor} is to become it." if state.successor else ".")
         )
-    if not is_storage(writer) and servers.in_recovery(writer):
+    if not is_storage_server(writer) and servers.is_in_recovery(writer):
         raise NotTheWriterError(f"{name} cannot read from {writer}, which has not become the writer yet.")
 
 
-def _require_writer(servers: Servers, name: str, writer: str, error: ClusterError) -> None:
-    """Raise _WriterGoneError if the writer doesn't run: then the reader keeps its data, and waits."""
+def _require_running_writer(servers: PostgreSqlServers, name: str, writer: str, error: ClusterError) -> None:
+    """Raise _WriterGoneError if the writer isn't running. The reader then keeps its data and waits."""
     server = servers.find(writer)
-    if server is None or not server.running():
+    if server is None or not server.is_running():
         raise _WriterGoneError(f"The writer {writer} has died: {name} waits for the next one.") from error
 
 
-def _rewind(servers: Servers, name: str, writer: str) -> None:
-    """Turn a former writer's data directory into a standby's: undo all that the new writer doesn't have.
+def _rewind_former_writer(servers: PostgreSqlServers, name: str, writer: str) -> None:
+    """Turn a former writer's data directory into a standby's with pg_rewind.
 
-    It has another name meanwhile, because an interrupted rewind leaves it unusable. If the rewind fails, the
-    data directory is removed, and the caller makes a new one.
+    It has a temporary name meanwhile, because an interrupted rewind leaves it unusable. If the rewind fails, the data
+    directory is removed, and the caller creates a new one.
     """
     layout, runtime = servers.layout, servers.runtime
-    # A rewind reads the new writer's control file, which names the new timeline only after a checkpoint.
-    servers.sessions.rows(writer, "CHECKPOINT", seconds=60.0)
-    rewinding = layout.new(layout.data(name))
-    layout.data(name).rename(rewinding)
+    # pg_rewind reads the new writer's control file, which names the new timeline only after a checkpoint.
+    servers.sessions.query(writer, "CHECKPOINT", seconds=60.0)
+    temp_dir = layout.temp_path(layout.data_dir(name))
+    layout.data_dir(name).rename(temp_dir)
     # Its server is dead, but in a container another process may have its process id by now.
-    (rewinding / "postmaster.pid").unlink(missing_ok=True)
+    (temp_dir / "postmaster.pid").unlink(missing_ok=True)
     try:
-        _recover(servers, rewinding)
+        _run_crash_recovery(servers, temp_dir)
         source = servers.admin_conninfo(writer)
-        options = ("--no-sync", "--no-ensure-shutdown", "-D", str(rewinding), "--source-server", source)
-        runtime.tool(layout.folder, "pg_rewind", *options)
+        options = ("--no-sync", "--no-ensure-shutdown", "-D", str(temp_dir), "--source-server", source)
+        runtime.run_tool(layout.folder, "pg_rewind", *options)
     except ToolError as error:
-        log.warning("%s cannot be rewound and is made anew: %s", name, error)
-        runtime.remove_tree(rewinding)
+        log.warning("%s cannot be rewound and will be recreated: %s", name, error)
+        runtime.remove_tree(temp_dir)
         return
-    runtime.write(rewinding / STANDBY_SIGNAL, "")
-    servers.put(rewinding, layout.data(name))
+    runtime.write(temp_dir / STANDBY_SIGNAL, "")
+    servers.install_data_dir(temp_dir, layout.data_dir(name))
 
 
-def _recover(servers: Servers, data: Path) -> None:
-    """Let a killed server finish its recovery. Raises ToolError.
+def _run_crash_recovery(servers: PostgreSqlServers, data: Path) -> None:
+    """Run crash recovery on a killed server's data directory. Raise ToolError.
 
     pg_rewind only does so with a server of its own minor version, and their packages may differ.
     """
-    tool = partial(servers.runtime.tool, servers.layout.folder)
+    tool = partial(servers.runtime.run_tool, servers.layout.folder)
     control = tool("pg_controldata", "-D", str(data), env={"LC_ALL": "C"})
-    if not control_value(control, "Database cluster state").startswith("shut down"):
+    if not parse_controldata_field(control, "Database cluster state").startswith("shut down"):
         tool("postgres", "--single", "-F", "-D", str(data), "template1")
 
 
-def _copy_template(servers: Servers, name: str, writer: str) -> bool:
-    """Make a reader's data directory from the volume's template; False if the writer lacks log since then.
+def _copy_template(servers: PostgreSqlServers, name: str, writer: str) -> bool:
+    """Copy the volume's template for a reader. Return False if the writer lacks the WAL since then.
 
-    In a young cluster that is several times faster than a base backup. Raises ToolError.
+    In a young cluster this is several times faster than a base backup. Raise ToolError.
     """
     layout, runtime = servers.layout, servers.runtime
-    birth = layout.birth()
-    if birth is None or not birth.first_log or not birth.template.is_dir():
+    bootstrap = layout.bootstrap_record()
+    if bootstrap is None or not bootstrap.first_segment or not bootstrap.template.is_dir():
         return False
-    if not (layout.data(writer) / "pg_wal" / birth.first_log).exists():
+    if not (layout.data_dir(writer) / "pg_wal" / bootstrap.first_segment).exists():
         return False
-    copying = layout.new(layout.data(name))
-    if birth.template == servers.template.ensure():
-        servers.template.copy(copying)
+    temp_dir = layout.temp_path(layout.data_dir(name))
+    if bootstrap.template == servers.template.ensure_data_dir():
+        servers.template.copy_to(temp_dir)
     else:
-        runtime.copy_tree(birth.template, copying)
-    runtime.write(copying / STANDBY_SIGNAL, "")
-    servers.put(copying, layout.data(name))
+        runtime.copy_tree(bootstrap.template, temp_dir)
+    runtime.write(temp_dir / STANDBY_SIGNAL, "")
+    servers.install_data_dir(temp_dir, layout.data_dir(name))
     return True
 
 
-def _copy(servers: Servers, name: str, writer: str) -> None:
-    """Make a reader's data directory by a base backup of the writer. Raises ToolError.
+def _copy_writer(servers: PostgreSqlServers, name: str, writer: str) -> None:
+    """Create a reader's data directory with a base backup of the writer. Raise ToolError.
 
-    The old data stay until the copy is complete: if the writer dies meanwhile, no other server may have them.
+    The old data stay until the copy is complete, because they may be the only ones left if the writer dies meanwhile.
     """
     layout, runtime = servers.layout, servers.runtime
-    copying = layout.new(layout.data(name))
+    temp_dir = layout.temp_path(layout.data_dir(name))
     source = servers.primary_conninfo(name, writer)
     options = ["--checkpoint=fast", "--wal-method=stream", "--no-sync", "--no-manifest"]
     try:
-        runtime.tool(layout.folder, "pg_basebackup", "-D", str(copying), "-d", source, *options)
-        nodes = [layout.volume / "nodes" / node for node in NAMES]
-        bring_log(runtime, layout.data(writer) / "pg_wal", copying / "pg_wal", nodes)
-        runtime.write(copying / STANDBY_SIGNAL, "")
+        runtime.run_tool(layout.folder, "pg_basebackup", "-D", str(temp_dir), "-d", source, *options)
+        node_wal_dirs = [layout.volume / "nodes" / node for node in NODE_NAMES]
+        copy_wal_for_lagging_nodes(
+            runtime, layout.data_dir(writer) / "pg_wal", temp_dir / "pg_wal", node_wal_dirs
+        )
+        runtime.write(temp_dir / STANDBY_SIGNAL, "")
     except ToolError:
-        runtime.remove_tree(copying)
+        runtime.remove_tree(temp_dir)
         raise
-    data, doomed = layout.data(name), layout.new(layout.data(name))
+    data, trash = layout.data_dir(name), layout.temp_path(layout.data_dir(name))
     if data.exists():
-        data.rename(doomed)
-    servers.put(copying, data)
-    runtime.remove_tree(doomed)
+        data.rename(trash)
+    servers.install_data_dir(temp_dir, data)
+    runtime.remove_tree(trash)
 
 
 class _WriterGoneError(NotReachableError):
-    """The reader has no writer to stream from, which isn't its own fault."""
+    """The reader has no writer to stream from. The reader itself is intact."""
 
 
-class _Log:
-    """A server's log from now on."""
+class _ServerLogTail:
+    """The part of a server log that is written after this object's creation."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
         try:
-            self._from = path.stat().st_size
+            self._offset = path.stat().st_size
         except OSError:
-            self._from = 0
+            self._offset = 0
 
-    def hopeless(self) -> str | None:
-        """The line that says that the server can never stream; None if there is none."""
+    def find_unrecoverable_error(self) -> str | None:
+        """Return the first line that shows that the server can never stream, or None."""
         try:
             with self._path.open("rb") as file:
-                file.seek(self._from)
-                found = HOPELESS.search(file.read().decode("utf-8", "replace"))
+                file.seek(self._offset)
+                match = UNRECOVERABLE_REPLICATION_ERROR.search(file.read().decode("utf-8", "replace"))
         except OSError:
             return None
-        return found[0] if found else None
+        return match[0] if match else None

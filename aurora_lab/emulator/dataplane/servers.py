@@ -1,4 +1,4 @@
-"""The servers of one cluster, whatever their roles: how they are found, configured, started and stopped."""
+"""Finds, configures, starts and stops a cluster's PostgreSQL servers, and checks their data directories."""
 
 from __future__ import annotations
 
@@ -7,164 +7,173 @@ from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
-from aurora_lab.emulator.dataplane.cluster_servers import ClusterServers, Notes
+from aurora_lab.emulator.dataplane.cluster_servers import ClusterServers, EventMessages
 from aurora_lab.emulator.dataplane.configuration import (
-    Configuration,
-    conninfo,
-    forces_tls,
-    host_based_authentication,
-    parameters_text,
-    password_method,
+    PostgresqlConf,
+    format_conninfo,
+    password_auth_method,
+    render_parameters_conf,
+    render_pg_hba_conf,
+    requires_tls,
 )
-from aurora_lab.emulator.dataplane.connections import ADMIN_DATABASE, ADMINISTRATOR, Address, Sessions
-from aurora_lab.emulator.dataplane.layout import Layout, version_of
-from aurora_lab.emulator.dataplane.parameters import accepted, limits_of
-from aurora_lab.emulator.dataplane.template import Template, major
+from aurora_lab.emulator.dataplane.connections import ADMIN_DATABASE, ADMIN_USER, Address, PostgreSqlSessions
+from aurora_lab.emulator.dataplane.layout import ClusterLayout, read_pg_version
+from aurora_lab.emulator.dataplane.parameters import effective_limits, filter_parameters
+from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate, parse_major_version
 from aurora_lab.emulator.dataplane.types import (
     ClusterError,
     InstanceSpec,
     NotReachableError,
-    OtherVersionError,
+    VersionMismatchError,
 )
 from aurora_lab.emulator.runtime.base import Runtime, Server, ServerSpec, ServerStartError
-from aurora_lab.emulator.runtime.binaries import VARIABLE
-from aurora_lab.emulator.runtime.patience import wait_until
+from aurora_lab.emulator.runtime.binaries import BIN_VARIABLE
+from aurora_lab.emulator.runtime.timeouts import wait_until
 
 REPLICATION_USER = "rdsrepladmin"
-UNHURRIED = "-c idle_session_timeout=0 -c statement_timeout=0 -c lock_timeout=0"
-"""Keeps a parameter group from ending replication; a role's settings don't apply to such connections."""
-START_SECONDS = 30.0
-"""How long a server that runs already may take to accept connections."""
-STARTING = ("starting up", "not yet accepting connections", "not accepting connections", "refused")
-"""Error messages of a server that will soon answer; one that hangs sends none."""
-_TOO_LOW = "insufficient parameter settings"
+NO_TIMEOUT_OPTIONS = "-c idle_session_timeout=0 -c statement_timeout=0 -c lock_timeout=0"
+"""Keeps a parameter group's timeouts from ending replication. Role settings don't apply to such connections."""
+START_TIMEOUT_SECONDS = 30.0
+"""How long a running server may take to accept connections."""
+STARTUP_ERRORS = ("starting up", "not yet accepting connections", "not accepting connections", "refused")
+"""Connection errors of a server that is still starting. A frozen one sends none."""
+_LIMITS_TOO_LOW_ERROR = "insufficient parameter settings"
+
+MIN_MAJOR_FOR_MESSAGE_FLUSH = 17
+"""The first major version that can flush a message without a commit, which might wait for a quorum."""
 
 
-class Servers(ClusterServers):
-    """The PostgreSQL servers of one cluster, by the names of their instances."""
+class PostgreSqlServers(ClusterServers):
+    """The PostgreSQL servers of one cluster, by instance name."""
 
-    sessions: Sessions
+    sessions: PostgreSqlSessions
 
     def __init__(
-        self, runtime: Runtime, layout: Layout, template: Template, tls: tuple[Path, Path], password: str
+        self,
+        runtime: Runtime,
+        layout: ClusterLayout,
+        template: PostgreSqlTemplate,
+        tls: tuple[Path, Path],
+        password: str,
     ) -> None:
         super().__init__(runtime, layout, tls, password)
         self.template = template
-        self.sessions = Sessions(self.address, password)
-        self.synchronous = ""
-        """`synchronous_standby_names`: the storage nodes that a commit waits for."""
-        self.flush = False
-        """Whether the servers flush their own files, because no storage nodes have their log."""
+        self.sessions = PostgreSqlSessions(self.address, password)
+        self.synchronous_standby_names = ""
+        """The storage nodes that a quorum commit waits for."""
+        self.fsync = False
+        """Whether the servers flush their files, because no storage nodes have their WAL."""
 
     # Finding.
 
     def find(self, name: str) -> Server | None:
-        """The running server of an instance, even if a dead region started it."""
-        with self._guard:
-            server = self._found.get(name)
-            if server is not None and server.running():
+        with self._cache_lock:
+            server = self._server_cache.get(name)
+            if server is not None and server.is_running():
                 return server
-            record = self.layout.record(name)
-            found = self.runtime.find(self._server_spec(record.spec)) if record is not None else None
-            if found is not None:
-                self._found[name] = found
-            return found
+            record = self.layout.instance_record(name)
+            discovered = self.runtime.find(self._server_spec(record.spec)) if record is not None else None
+            if discovered is not None:
+                self._server_cache[name] = discovered
+            return discovered
 
-    def await_ready(self, name: str) -> None:
+    def wait_until_ready(self, name: str) -> None:
         """Wait until a server that may just have been started accepts connections.
 
-        Thaws a server that a killed region has left frozen. Raises NotReachableError if it hangs, has ended,
-        or takes too long.
+        Thaw it first, in case a killed region has left it frozen. Raise NotReachableError if it hangs, has exited, or
+        takes too long.
         """
-        self.need(name).thaw()
+        self.require_running(name).thaw()
 
-        def answers() -> bool:
+        def is_ready() -> bool:
             try:
-                self.in_recovery(name)
+                self.is_in_recovery(name)
             except NotReachableError as error:
-                if not any(sign in str(error) for sign in STARTING):
+                if not any(message in str(error) for message in STARTUP_ERRORS):
                     raise
                 return False
             return True
 
-        if not wait_until(answers, START_SECONDS):
-            raise NotReachableError(f"The server of {name} has not started within {START_SECONDS:g} s.")
+        if not wait_until(is_ready, START_TIMEOUT_SECONDS):
+            raise NotReachableError(
+                f"The server of {name} has not started within {START_TIMEOUT_SECONDS:g} s."
+            )
 
-    def in_recovery(self, name: str, seconds: float = 2.0) -> bool:
-        """Whether a running server is a reader now. Raises NotReachableError."""
-        ((answer,),) = self.sessions.rows(name, "SELECT pg_is_in_recovery()", seconds=seconds)
+    def is_in_recovery(self, name: str, seconds: float = 2.0) -> bool:
+        """Return whether a running server is a standby. Raise NotReachableError."""
+        ((answer,),) = self.sessions.query(name, "SELECT pg_is_in_recovery()", seconds=seconds)
         return bool(answer)
 
-    def put(self, made: Path, target: Path, *, flushed: bool = False) -> None:
-        """Give a complete data directory its final name, and flush it if the servers flush.
+    def install_data_dir(self, source: Path, target: Path, *, flushed: bool = False) -> None:
+        """Rename a complete data directory to its final name, and flush it if the servers use fsync.
 
-        `flushed`: its content is flushed already.
+        Pass `flushed` if its content is already on disk.
         """
-        if self.flush and not flushed:
-            self.runtime.flush(made)
-        made.rename(target)
-        if self.flush:
-            self.runtime.flush(target.parent, below=False)
+        if self.fsync and not flushed:
+            self.runtime.flush(source)
+        source.rename(target)
+        if self.fsync:
+            self.runtime.flush(target.parent, recursive=False)
 
     # Configuring.
 
-    def write_configuration(
+    def write_postgresql_conf(
         self,
         data: Path,
         name: str = "",
         *,
         primary: str = "",
         restore_command: str = "",
-        lagging: bool = False,
+        with_replica_lag: bool = False,
     ) -> bool:
-        """Write `postgresql.conf`; for a standby, with `primary` or a command that gets its log.
+        """Write `postgresql.conf`, and return whether it has changed.
 
-        `lagging`: whether the readers' lag applies. Returns whether the file has changed.
+        A standby gets its WAL from the connection string `primary`, or from the given restore command.
         """
-        facts = self.template.facts()
-        configuration = Configuration(
-            parameters_file=self.layout.parameters(name) if name else None,
+        facts = self.template.metadata()
+        configuration = PostgresqlConf(
+            parameters_file=self.layout.parameters_file(name) if name else None,
             preload=facts.preload,
-            extensions=facts.offered,
+            extensions=facts.rds_extensions,
             tls=(self.layout.certificate, self.layout.key),
             primary_conninfo=primary,
             restore_command=restore_command,
-            synchronous=self.synchronous,
-            replica_lag_ms=self.replica_lag_ms if lagging else 0,
-            flushes=self.flush,
+            synchronous_standby_names=self.synchronous_standby_names,
+            replica_lag_ms=self.replica_lag_ms if with_replica_lag else 0,
+            fsync=self.fsync,
             major=facts.major,
         )
-        file, text = data / "postgresql.conf", configuration.text()
+        file, text = data / "postgresql.conf", configuration.render()
         if file.exists() and file.read_text(encoding="utf-8", errors="replace") == text:
             return False
         self.runtime.write(file, text)
         return True
 
-    def end_of_log(self) -> str:
-        """SQL for the end of a writer's log, as a position that readers can reach."""
-        return end(major(self.runtime.version()))
+    def end_of_wal_query(self) -> str:
+        """Return SQL for the end of a writer's WAL, as an LSN that readers can reach."""
+        return build_end_of_wal_query(parse_major_version(self.runtime.version()))
 
-    def can_read(self, data: Path) -> bool:
-        """Whether a data directory is of this PostgreSQL's major version, or doesn't exist."""
-        return made_by(data) in (None, major(self.runtime.version()))
+    def is_compatible_data_dir(self, data: Path) -> bool:
+        """Return whether a data directory has this PostgreSQL's major version, or doesn't exist."""
+        return data_dir_major_version(data) in (None, parse_major_version(self.runtime.version()))
 
     def write_parameters(self, name: str, parameters: Mapping[str, str], limits: Mapping[str, int]) -> None:
         """Write the instance's parameters, and `pg_hba.conf`, which depends on them."""
-        self.runtime.write(self.layout.parameters(name), parameters_text(parameters, limits))
-        access = host_based_authentication(
-            force_tls=forces_tls(parameters), method=password_method(parameters)
+        self.runtime.write(self.layout.parameters_file(name), render_parameters_conf(parameters, limits))
+        pg_hba = render_pg_hba_conf(
+            force_tls=requires_tls(parameters), method=password_auth_method(parameters)
         )
-        self.runtime.write(self.layout.data(name) / "pg_hba.conf", access)
+        self.runtime.write(self.layout.data_dir(name) / "pg_hba.conf", pg_hba)
 
-    def limits(self, parameters: Mapping[str, str], *, reader: bool) -> dict[str, int]:
-        """LIMITS for an instance with these parameters; for a reader, at least the writer's."""
-        own = limits_of(parameters)
-        return _highest(own, self.layout.limits().now) if reader else own
+    def startup_limits(self, parameters: Mapping[str, str], *, reader: bool) -> dict[str, int]:
+        """Return the limits for an instance with these parameters. A reader gets at least the writer's."""
+        limits = effective_limits(parameters)
+        return _max_limits(limits, self.layout.writer_limits().current) if reader else limits
 
     def primary_conninfo(self, reader: str, writer: str | Address) -> str:
-        """A reader's connection string to its writer. The password is in a file, hidden from learners."""
-        address = self.need(writer).peer_address if isinstance(writer, str) else writer
-        return conninfo(
+        """Return a reader's connection string to its writer. A password file hides the password from learners."""
+        address = self.require_running(writer).peer_address if isinstance(writer, str) else writer
+        return format_conninfo(
             host=address[0],
             port=address[1],
             user=REPLICATION_USER,
@@ -173,16 +182,16 @@ class Servers(ClusterServers):
             sslmode="disable",
             gssencmode="disable",
             connect_timeout=3,
-            options=UNHURRIED,
+            options=NO_TIMEOUT_OPTIONS,
         )
 
     def admin_conninfo(self, name: str) -> str:
-        """A tool's connection string to a server, as the administrator."""
-        host, port = self.need(name).peer_address
-        return conninfo(
+        """Return a tool's connection string to a server, as the administrator."""
+        host, port = self.require_running(name).peer_address
+        return format_conninfo(
             host=host,
             port=port,
-            user=ADMINISTRATOR,
+            user=ADMIN_USER,
             dbname=ADMIN_DATABASE,
             passfile=self.layout.passfile,
             sslmode="disable",
@@ -190,53 +199,53 @@ class Servers(ClusterServers):
         )
 
     def reload(self, name: str) -> None:
-        """Have a running server read its configuration: by SQL, which is faster, or else by a signal."""
+        """Reload a running server's configuration: by SQL, which is faster, or else by a signal."""
         try:
-            self.sessions.rows(name, "SELECT pg_reload_conf()", seconds=2.0)
+            self.sessions.query(name, "SELECT pg_reload_conf()", seconds=2.0)
         except ClusterError:
-            self.need(name).reload()
+            self.require_running(name).reload()
 
     # Starting and stopping.
 
     def start(
         self, spec: InstanceSpec, *, reader: bool, primary: str = "", restore_command: str = ""
-    ) -> Notes:
-        """Start an instance's server; returns when it accepts connections. Raises ServerStartError.
+    ) -> EventMessages:
+        """Start an instance's server, and wait until it accepts connections. Raise ServerStartError.
 
-        If it doesn't start with its parameters, it gets those that it last started with, or none.
+        If its parameters fail, fall back to the last working ones, and then to none.
         """
-        require_version(self.runtime, self.layout.data(spec.name))
+        require_matching_version(self.runtime, self.layout.data_dir(spec.name))
         self.install_secrets()
-        wanted, problems = accepted(self.template.facts(), spec.parameters)
-        begin = partial(
-            self._start_with, spec, reader=reader, primary=primary, restore_command=restore_command
+        parameters, errors = filter_parameters(self.template.metadata(), spec.parameters)
+        start_server = partial(
+            self._start_with_parameters, spec, reader=reader, primary=primary, restore_command=restore_command
         )
-        return (*problems.values(), *self.start_with_fallback(spec, wanted, begin))
+        return (*errors.values(), *self.start_with_fallback(spec, parameters, start_server))
 
-    def open_standby(self, spec: InstanceSpec, seconds: float) -> bool:
-        """Promote a standby with all its log. Returns whether it opened within `seconds`. Repeatable."""
+    def promote_standby(self, spec: InstanceSpec, seconds: float) -> bool:
+        """Promote a standby with all its WAL. Return whether that took at most `seconds`. Idempotent."""
         name = spec.name
         if self.find(name) is None:
             self.start(spec, reader=self.layout.is_standby(name))
-        self.await_ready(name)
-        self.write_configuration(self.layout.data(name), name)
+        self.wait_until_ready(name)
+        self.write_postgresql_conf(self.layout.data_dir(name), name)
         self.reload(name)
-        # PostgreSQL refuses if an earlier try has already promoted it.
+        # PostgreSQL refuses if an earlier attempt has already promoted it.
         with suppress(ClusterError):
-            self.sessions.rows(name, "SELECT pg_promote(false)")
-        return wait_until(lambda: not self.in_recovery(name), seconds)
+            self.sessions.query(name, "SELECT pg_promote(false)")
+        return wait_until(lambda: not self.is_in_recovery(name), seconds)
 
     def kill(self, name: str) -> None:
-        """End every process of an instance's server at once, even if its main process is already dead.
+        """Kill every process of an instance's server, even if the postmaster is already dead.
 
-        A busy backend outlives the main process, and could still acknowledge a commit.
+        A busy backend outlives the postmaster, and could still acknowledge a commit.
         """
-        record = self.layout.record(name)
+        record = self.layout.instance_record(name)
         if record is not None:
-            self.runtime.end(self._server_spec(record.spec))
-        self.sessions.drop(name)
+            self.runtime.kill_server(self._server_spec(record.spec))
+        self.sessions.disconnect(name)
 
-    def _start_with(
+    def _start_with_parameters(
         self,
         spec: InstanceSpec,
         parameters: Mapping[str, str],
@@ -245,84 +254,76 @@ class Servers(ClusterServers):
         primary: str,
         restore_command: str,
     ) -> dict[str, int]:
-        """Try to start a server once. A reader's limits are raised to the writer's or, if its own log needs
-        more because the writer once had more, to the highest ever.
+        """Start a server with one set of parameters, and return its limits.
 
-        A reader without a primary gets the highest ones at once: it replays old log, and PostgreSQL would
-        accept connections first, and stop replaying when the log comes to a writer with higher limits.
+        A reader's limits are raised to the writer's. If its WAL needs more, because an earlier writer had more, they
+        are raised to the highest ever.
+
+        A reader without a primary gets the highest ones right away. It replays old WAL, and PostgreSQL would accept
+        connections first, and then pause at the first record of a writer with higher limits.
         """
         name = spec.name
-        tries = [self.limits(parameters, reader=reader)]
+        candidates = [self.startup_limits(parameters, reader=reader)]
         if reader:
-            highest = _highest(tries[0], self.layout.limits().ever)
-            tries = [*tries, highest] if primary else [highest]
-        data = self.layout.data(name)
-        keep_private(data, self.layout.key, self.layout.passfile)
-        self.write_configuration(data, name, primary=primary, restore_command=restore_command)
-        for number, limits in enumerate(tries, 1):
+            highest = _max_limits(candidates[0], self.layout.writer_limits().highest)
+            candidates = [*candidates, highest] if primary else [highest]
+        data = self.layout.data_dir(name)
+        restrict_to_owner(data, self.layout.key, self.layout.passfile)
+        self.write_postgresql_conf(data, name, primary=primary, restore_command=restore_command)
+        for attempt, limits in enumerate(candidates, 1):
             self.write_parameters(name, parameters, limits)
             try:
                 server = self.runtime.start(self._server_spec(spec))
             except ServerStartError as error:
-                if _TOO_LOW not in str(error) or number == len(tries):
+                if _LIMITS_TOO_LOW_ERROR not in str(error) or attempt == len(candidates):
                     raise
                 continue
-            with self._guard:
-                self._found[name] = server
+            with self._cache_lock:
+                self._server_cache[name] = server
             return limits
         raise AssertionError("not reached")
 
     def _server_spec(self, spec: InstanceSpec) -> ServerSpec:
         layout = self.layout
-        return ServerSpec(name=spec.name, root=layout.folder, data=layout.data(spec.name), port=spec.port)
+        return ServerSpec(name=spec.name, root=layout.folder, data=layout.data_dir(spec.name), port=spec.port)
 
 
-def _highest(one: Mapping[str, int], other: Mapping[str, int]) -> dict[str, int]:
-    return {name: max(value, other[name]) for name, value in one.items()}
+def _max_limits(first: Mapping[str, int], second: Mapping[str, int]) -> dict[str, int]:
+    return {name: max(value, second[name]) for name, value in first.items()}
 
 
-# Prepares and checks a data directory before PostgreSQL starts on it.
-
-
-def keep_private(*paths: Path) -> None:
-    """Remove the rights of group and others, which a copied home may have: PostgreSQL refuses them."""
+def restrict_to_owner(*paths: Path) -> None:
+    """Remove permissions for group and others. A copied home may have them, and PostgreSQL refuses them."""
     for path in filter(Path.exists, paths):
         if (mode := path.stat().st_mode) & 0o077:
             path.chmod(mode & 0o700)
 
 
-def made_by(data: Path) -> int | None:
-    """The major version of PostgreSQL that wrote a data directory; None if there is none."""
-    return int(version_of(data) or 0) or None
+def data_dir_major_version(data: Path) -> int | None:
+    """Return the PostgreSQL major version that wrote a data directory, or None if there is none."""
+    return int(read_pg_version(data) or 0) or None
 
 
-def require_version(runtime: Runtime, data: Path) -> None:
-    """Raise OtherVersionError if the runtime's PostgreSQL can't read a data directory."""
-    made, here = made_by(data), runtime.version()
-    if made not in (None, major(here)):
-        raise OtherVersionError(
-            f"The data are of PostgreSQL {made}, and PostgreSQL {here} runs here, which cannot read them. Connect this "
-            f"machine to the network, so that the lab can install PostgreSQL {made}, or install it yourself and let "
-            f"{VARIABLE} name the folder of its `postgres`. Then run `aurora-lab stop` and `aurora-lab start`: "
+def require_matching_version(runtime: Runtime, data: Path) -> None:
+    """Raise VersionMismatchError if the runtime's PostgreSQL can't read a data directory."""
+    data_major, runtime_version = data_dir_major_version(data), runtime.version()
+    if data_major not in (None, parse_major_version(runtime_version)):
+        raise VersionMismatchError(
+            f"The data are of PostgreSQL {data_major}, and PostgreSQL {runtime_version} runs here, which cannot "
+            "read them. Connect this "
+            f"machine to the network, so that the lab can install PostgreSQL {data_major}, or install it "
+            "yourself and let "
+            f"{BIN_VARIABLE} name the folder of its `postgres`. Then run `aurora-lab stop` and `aurora-lab start`: "
             "nothing is lost."
         )
 
 
-# A position in a writer's log that others can reach.
+def build_end_of_wal_query(major: int) -> str:
+    """Return SQL for the end of a writer's WAL, as an LSN that readers can reach.
 
-FLUSHES_FROM = 17
-"""The first major version that can flush a message without a commit, which might wait for a quorum."""
-
-
-def end(major: int) -> str:
-    """SQL for the end of a writer's log, as an LSN that readers can reach.
-
-    `pg_current_wal_lsn()` may lie within a record that is only completed with the next commit, and a reader
-    of an idle writer never replays up to there. So a message is written after it.
+    `pg_current_wal_lsn()` may lie within a record that only the next commit completes, and a reader of an idle writer
+    never replays up to there. So the query writes a message after it.
     """
-    if major < FLUSHES_FROM:
+    if major < MIN_MAJOR_FOR_MESSAGE_FLUSH:
         return "SELECT pg_current_wal_lsn()::text"
     return "SELECT pg_logical_emit_message(false, 'aurora-lab', '', true)::text"
-
-
-"""The interval at which a server is polled for changes that take milliseconds."""

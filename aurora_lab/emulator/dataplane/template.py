@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import json
-import logging
 import secrets
-import shutil
 import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator
@@ -18,251 +16,257 @@ from filelock import FileLock
 
 from aurora_lab.emulator.dataplane import connections
 from aurora_lab.emulator.dataplane.configuration import (
-    BUILT_IN_LIMITS,
-    Configuration,
-    as_json,
-    host_based_authentication,
+    DEFAULT_LIMITS,
+    PostgresqlConf,
+    format_json,
+    render_pg_hba_conf,
 )
 from aurora_lab.emulator.dataplane.types import ClusterError
-from aurora_lab.emulator.dataplane.wal import keep_only_checkpoint
-from aurora_lab.emulator.runtime import locales, processes, rdsutils
-from aurora_lab.emulator.runtime.base import Runtime, Server, ServerSpec, ServerStartError, ToolError
-from aurora_lab.emulator.runtime.binaries import NOT_OFFERED
-from aurora_lab.emulator.runtime.later import psycopg
-from aurora_lab.emulator.runtime.ports import free_server_port
+from aurora_lab.emulator.dataplane.wal import trim_to_checkpoint
+from aurora_lab.emulator.runtime import locales, rdsutils
+from aurora_lab.emulator.runtime.base import Runtime, Server, ServerSpec, ServerStartError
+from aurora_lab.emulator.runtime.extensions import REMOVED_EXTENSIONS
+from aurora_lab.emulator.runtime.lazy_imports import psycopg
+from aurora_lab.emulator.runtime.ports import find_free_port
 
-Setting = dict[str, Any]
-"""A row of pg_settings."""
+PgSettingsRow = dict[str, Any]
 
-LAYOUT = 8
-"""Increased when the template is made in another way, unless its name's other ingredients show that."""
-LEAST = {
+TEMPLATE_FORMAT_VERSION = 8
+"""Increment this when the template changes in a way that the other inputs of its digest don't reflect."""
+TEMPLATE_LIMITS = {
     "max_connections": "20",
     "max_locks_per_transaction": "10",
     "max_wal_senders": "10",
     "max_worker_processes": "4",
 }
-"""The LIMITS of the template's server. PostgreSQL doesn't start a reader made from a copy if it has less."""
-PRELOADS = (f"{rdsutils.NAME},pg_stat_statements", "pg_stat_statements", "")
+"""Low limits for the template's server. PostgreSQL doesn't start a reader on a copy with limits below these."""
+PRELOAD_CANDIDATES = (f"{rdsutils.NAME},pg_stat_statements", "pg_stat_statements", "")
 """The libraries that Aurora loads by default; the first set that these binaries have is loaded."""
-_SETTINGS = """
+_SETTINGS_SQL = """
     SELECT name, setting, unit, vartype, context, min_val, max_val, enumvals, short_desc, boot_val, category
     FROM pg_settings ORDER BY name COLLATE "C"
 """
-_LIBRARIES = """
+_LIBRARIES_SQL = """
     SELECT DISTINCT regexp_replace(file, '\\.[a-z]+$', '')
     FROM pg_ls_dir((SELECT setting FROM pg_config WHERE name = 'PKGLIBDIR')) AS file
 """
 
 
 @dataclass(frozen=True, slots=True)
-class TemplateFacts:
-    """Facts found when the template was made."""
+class TemplateMetadata:
+    """Properties of a PostgreSQL installation, recorded when its template was created."""
 
     version: str
-    """PostgreSQL's version as `17.10`."""
+    """PostgreSQL's version, such as `17.10`."""
     preload: str
-    """`shared_preload_libraries` by default."""
+    """The default of `shared_preload_libraries`."""
     extensions: tuple[str, ...]
     """The names that CREATE EXTENSION accepts, sorted."""
     libraries: frozenset[str]
     """The names that `shared_preload_libraries` accepts."""
-    settings: tuple[Setting, ...]
-    icu: bool
-    """Whether ICU's collations can be used."""
+    settings: tuple[PgSettingsRow, ...]
+    has_icu: bool
     password: str
     """The administrator's password in a fresh copy; each volume gets another one."""
-    first_log: str
-    """The name in `pg_wal` of the log file with which a copy continues."""
+    first_segment: str
+    """The WAL segment in which a copy resumes."""
 
     @property
     def major(self) -> int:
-        return major(self.version)
+        return parse_major_version(self.version)
 
     @property
-    def offered(self) -> str:
-        return offered(self.extensions)
+    def rds_extensions(self) -> str:
+        return format_rds_extensions(self.extensions)
 
 
-class TemplateFolder(ABC):
-    """Makes the template of an engine's version once, in `folder`. Safe to share between threads.
+class BaseTemplate(ABC):
+    """Creates the template of an engine version once, in `folder`. Thread-safe.
 
-    Each template's name contains a digest of everything that it is made from, the engine's version included.
-    So an update of any of it makes a new template beside the old one.
+    A template's name contains a digest of all its inputs, including the engine version. So a change to any input
+    creates a new template next to the old one.
     """
 
-    lock = ".lock"
+    lock_file_name = ".lock"
 
     def __init__(self, runtime: Runtime, folder: Path) -> None:
         self.runtime = runtime
         self.folder = folder
-        self.take: Callable[[Path], bool] = lambda _target: False
-        """Renames a copy that was made ahead of time to the given path, if there is one; see `spares`."""
+        self.take_spare: Callable[[Path], bool] = lambda _target: False
+        """Renames a spare copy to the given path, and returns whether there was one; see `template_spares.py`."""
         self._lock = threading.Lock()
 
-    def ensure(self) -> Path:
-        """The template's data directory, which is made if it doesn't exist (about a second).
+    def ensure_data_dir(self) -> Path:
+        """Return the template's data directory. Create it if needed, which takes about a second.
 
-        Restartable: a template under its final name is complete; others are left from interrupted attempts.
-        Raises ToolError, ServerStartError, ClusterError.
+        Restartable: a template under its final name is complete, and others are left from interrupted attempts. Raise
+        ToolError, ServerStartError or ClusterError.
         """
         with self._lock:
-            target = self.folder / self._name()
+            target = self.folder / self._folder_name()
             if not target.is_dir():
-                with self._alone():
+                with self._creation_lock():
                     if not target.is_dir():
-                        self._make(target)
+                        self._create(target)
             return target / "data"
 
-    def copy(self, target: Path) -> None:
-        """Make `target`, which must not exist, a copy of the template. Raises ToolError."""
-        source = self.ensure()
-        if not self.take(target):
+    def copy_to(self, target: Path) -> None:
+        """Copy the template to the new directory `target`. Raise ToolError."""
+        source = self.ensure_data_dir()
+        if not self.take_spare(target):
             self.runtime.copy_tree(source, target)
 
     @abstractmethod
-    def _name(self) -> str: ...
+    def _folder_name(self) -> str: ...
 
     @abstractmethod
-    def _make(self, target: Path) -> None: ...
+    def _create(self, target: Path) -> None: ...
 
-    def _alone(self) -> FileLock:
-        """Held while a template is made: regions that start at once, as pytest-xdist's do, may share the folder."""
+    def _creation_lock(self) -> FileLock:
+        """Return the lock for creating a template. Concurrent regions, as under pytest-xdist, may share the folder."""
         self.runtime.make_folder(self.folder)
-        return FileLock(self.folder / self.lock)
+        return FileLock(self.folder / self.lock_file_name)
 
-    def _making(self, target: Path) -> Path:
-        """A path for an unfinished template. Removes leftovers of interrupted attempts."""
+    def _new_temp_path(self, target: Path) -> Path:
+        """Remove leftovers of interrupted attempts, and return a path for an incomplete template."""
         runtime = self.runtime
-        rubbish = list(self.folder.glob(f"{target.name}.making-*"))
-        if rubbish:
-            for server in runtime.strays(self.folder, ()):
+        stale = list(self.folder.glob(f"{target.name}.making-*"))
+        if stale:
+            for server in runtime.find_orphans(self.folder, ()):
                 server.kill()
-            for folder in rubbish:
+            for folder in stale:
                 runtime.remove_tree(folder)
         return self.folder / f"{target.name}.making-{secrets.token_hex(4)}"
 
 
-class Template(TemplateFolder):
-    """The template of a version of PostgreSQL."""
+class PostgreSqlTemplate(BaseTemplate):
+    """The template of one PostgreSQL version."""
 
     def __init__(self, runtime: Runtime, folder: Path) -> None:
         super().__init__(runtime, folder)
-        self._facts: TemplateFacts | None = None
+        self._metadata: TemplateMetadata | None = None
 
-    def adopt(self, other: Path) -> None:
-        """Copy this template from another folder of templates, if it is there: faster than making it."""
+    def import_from(self, templates_dir: Path) -> None:
+        """Copy this template from another folder of templates, if it is there. That is faster than creating it."""
         with self._lock:
-            source, target = other / self._name(), self.folder / self._name()
+            source, target = templates_dir / self._folder_name(), self.folder / self._folder_name()
             if target.is_dir() or not source.is_dir():
                 return
-            with self._alone():
+            with self._creation_lock():
                 if not target.is_dir():
-                    making = self._making(target)
-                    self.runtime.copy_tree(source, making)
-                    self.runtime.flush(making)
-                    making.rename(target)
+                    temp_dir = self._new_temp_path(target)
+                    self.runtime.copy_tree(source, temp_dir)
+                    self.runtime.flush(temp_dir)
+                    temp_dir.rename(target)
 
-    def facts(self) -> TemplateFacts:
-        """The facts found when the template was made; it is made now if it doesn't exist."""
-        if self._facts is None:
-            data = self.ensure()
-            found = json.loads((data.parent / "facts.json").read_text(encoding="utf-8"))
-            self._facts = TemplateFacts(
-                version=found["version"],
-                preload=found["preload"],
-                extensions=tuple(found["extensions"]),
-                libraries=frozenset(found["libraries"]),
-                settings=tuple(found["settings"]),
-                icu=found["icu"],
-                password=found["password"],
-                first_log=found["first_log"],
+    def metadata(self) -> TemplateMetadata:
+        """Return the template's metadata. Create the template if needed."""
+        if self._metadata is None:
+            data = self.ensure_data_dir()
+            stored = json.loads((data.parent / "facts.json").read_text(encoding="utf-8"))
+            self._metadata = TemplateMetadata(
+                version=stored["version"],
+                preload=stored["preload"],
+                extensions=tuple(stored["extensions"]),
+                libraries=frozenset(stored["libraries"]),
+                settings=tuple(stored["settings"]),
+                has_icu=stored["icu"],
+                password=stored["password"],
+                first_segment=stored["first_log"],
             )
-        return self._facts
+        return self._metadata
 
-    def passwords(self, made_from: Path | None = None) -> Iterator[str]:
-        """The administrator's passwords in fresh copies of the existing templates: first of the template with
-        the data directory `made_from`, then of today's, then of earlier ones.
+    def candidate_passwords(self, origin: Path | None = None) -> Iterator[str]:
+        """Yield the administrator's password of each existing template.
 
-        A volume, and a snapshot of it, keeps its template's password until its first instance starts.
-        Meanwhile an update of aurora-lab or PostgreSQL may have made another template.
+        The template with the data directory `origin` comes first, then the current one, then earlier ones. A volume
+        or snapshot keeps its template's password until its first instance starts. Meanwhile an update of aurora-lab
+        or PostgreSQL may have created another template.
         """
-        today, told = self.ensure().parent, set()
-        # Also by its name, because the home may have moved.
-        first = [] if made_from is None else [made_from.parent, self.folder / made_from.parent.name]
-        for folder in (*first, today, *self.folder.glob("*")):
+        current, seen = self.ensure_data_dir().parent, set()
+        # Also look it up by name, because the home may have moved.
+        preferred = [] if origin is None else [origin.parent, self.folder / origin.parent.name]
+        for folder in (*preferred, current, *self.folder.glob("*")):
             file = folder / "facts.json"
-            if folder.name in told or ".making-" in folder.name or not file.is_file():
+            if folder.name in seen or ".making-" in folder.name or not file.is_file():
                 continue
-            told.add(folder.name)
+            seen.add(folder.name)
             yield (
-                self.facts().password if folder == today else json.loads(file.read_text("utf-8"))["password"]
+                self.metadata().password
+                if folder == current
+                else json.loads(file.read_text("utf-8"))["password"]
             )
 
-    def settings(self) -> list[Setting]:
-        """The rows of pg_settings on a fresh server: name, setting, unit, vartype, context, min_val, max_val,
-        enumvals, short_desc, boot_val, category.
-        """
-        return [dict(row) for row in self.facts().settings]
+    def settings(self) -> list[PgSettingsRow]:
+        """Return the rows of pg_settings on a fresh server.
 
-    def _name(self) -> str:
+        The keys are name, setting, unit, vartype, context, min_val, max_val, enumvals, short_desc, boot_val and
+        category.
+        """
+        return [dict(row) for row in self.metadata().settings]
+
+    def _folder_name(self) -> str:
         version = self.runtime.version()
-        ingredients = [
-            str(LAYOUT),
+        inputs = [
+            str(TEMPLATE_FORMAT_VERSION),
             self.runtime.name,
-            self.runtime.build(),
+            self.runtime.build_id(),
             version,
-            sql_file("roles.sql"),
-            sql_file("functions.sql"),
-            Configuration().text(),
-            *initdb_options(major(version)),
+            read_sql_file("roles.sql"),
+            read_sql_file("functions.sql"),
+            PostgresqlConf().render(),
+            *initdb_options(parse_major_version(version)),
         ]
-        digest = hashlib.sha256("\0".join(ingredients).encode()).hexdigest()
+        digest = hashlib.sha256("\0".join(inputs).encode()).hexdigest()
         return f"{version}-{digest[:12]}"
 
-    def _make(self, target: Path) -> None:
-        runtime, making = self.runtime, self._making(target)
-        runtime.make_folder(making)
-        data = making / "data"
+    def _create(self, target: Path) -> None:
+        runtime, temp_dir = self.runtime, self._new_temp_path(target)
+        runtime.make_folder(temp_dir)
+        data = temp_dir / "data"
         password = secrets.token_urlsafe(24)
-        runtime.write(making / "password", password + "\n")
-        options = initdb_options(major(runtime.version()))
-        runtime.tool(self.folder, "initdb", "-D", str(data), f"--pwfile={making / 'password'}", *options)
-        server, preload = self._start(data)
+        runtime.write(temp_dir / "password", password + "\n")
+        options = initdb_options(parse_major_version(runtime.version()))
+        runtime.run_tool(
+            self.folder, "initdb", "-D", str(data), f"--pwfile={temp_dir / 'password'}", *options
+        )
+        server, preload = self._start_server(data)
         try:
-            facts = _fill(server, password, preload)
+            metadata = _populate_template(server, password, preload)
         finally:
             server.stop()
-        facts["version"] = runtime.version()
+        metadata["version"] = runtime.version()
         # A busy container engine may lose a short command's output.
         for _ in range(3):
-            control = runtime.tool(self.folder, "pg_controldata", "-D", str(data), env={"LC_ALL": "C"})
+            control = runtime.run_tool(self.folder, "pg_controldata", "-D", str(data), env={"LC_ALL": "C"})
             if control:
                 break
-        facts["first_log"] = control_value(control, "Latest checkpoint's REDO WAL file")
-        # Without the other log files, and the maps of nearly empty databases, a copy has a quarter fewer
-        # files. VACUUM makes the maps again; a missing log file is noticed, a preallocated one isn't.
-        keep_only_checkpoint(data / "pg_wal", facts["first_log"])
+        metadata["first_log"] = parse_controldata_field(control, "Latest checkpoint's REDO WAL file")
+        # Without the other WAL segments, and the maps of nearly empty databases, a copy has a quarter fewer files.
+        # VACUUM recreates the maps. A missing segment is detected, whereas a preallocated one isn't.
+        trim_to_checkpoint(data / "pg_wal", metadata["first_log"])
         for kind in ("fsm", "vm"):
             for file in data.glob(f"base/*/*_{kind}"):
                 file.unlink()
-        runtime.write(making / "facts.json", as_json(facts))
-        server.spec.log.unlink(missing_ok=True)
-        (making / "password").unlink()
-        # Flushed, because it is the first base of every backup.
-        runtime.flush(making)
-        making.rename(target)
+        runtime.write(temp_dir / "facts.json", format_json(metadata))
+        server.spec.log_file.unlink(missing_ok=True)
+        (temp_dir / "password").unlink()
+        # Flush, because the template is the first base backup of every cluster.
+        runtime.flush(temp_dir)
+        temp_dir.rename(target)
 
-    def _start(self, data: Path) -> tuple[Server, str]:
-        """Start the template's server, with the first of PRELOADS that these binaries have."""
+    def _start_server(self, data: Path) -> tuple[Server, str]:
+        """Start the template's server, with the first of PRELOAD_CANDIDATES that these binaries have."""
         runtime = self.runtime
-        number = major(runtime.version())
-        runtime.write(data / "pg_hba.conf", host_based_authentication(force_tls=True))
-        for preload in PRELOADS:
-            runtime.write(data / "postgresql.conf", Configuration(preload=preload, major=number).text())
+        major_version = parse_major_version(runtime.version())
+        runtime.write(data / "pg_hba.conf", render_pg_hba_conf(force_tls=True))
+        for preload in PRELOAD_CANDIDATES:
+            runtime.write(
+                data / "postgresql.conf", PostgresqlConf(preload=preload, major=major_version).render()
+            )
             name = f"template-{data.parent.name[-8:]}"
-            port = free_server_port()
-            spec = ServerSpec(name=name, root=self.folder, data=data, port=port, settings=LEAST)
+            port = find_free_port()
+            spec = ServerSpec(name=name, root=self.folder, data=data, port=port, settings=TEMPLATE_LIMITS)
             try:
                 return runtime.start(spec), preload
             except ServerStartError:
@@ -271,55 +275,60 @@ class Template(TemplateFolder):
         raise AssertionError("not reached")
 
 
-def sql_file(name: str) -> str:
-    """One of the SQL files beside this module."""
+def read_sql_file(name: str) -> str:
+    """Return the text of a file in this package's `sql` folder."""
     return (Path(__file__).with_name("sql") / name).read_text(encoding="utf-8")
 
 
-def noted() -> str:
-    """The comment on a volume's database that names today's roles, functions and views."""
-    texts = "\0".join(sql_file(name) for name in ("roles.sql", "functions.sql"))
+def system_objects_version() -> str:
+    """Return the database comment that identifies the current built-in roles, functions and views."""
+    texts = "\0".join(read_sql_file(name) for name in ("roles.sql", "functions.sql"))
     return f"Aurora's own functions, {hashlib.sha256(texts.encode()).hexdigest()[:12]}"
 
 
-def note(connection: connections.AdminConnection) -> None:
-    """Record in a volume that it has today's roles, functions and views."""
-    text = noted().replace("'", "''")
+def record_system_objects_version(connection: connections.AdminConnection) -> None:
+    """Record in a volume that it has the current built-in roles, functions and views."""
+    text = system_objects_version().replace("'", "''")
     connection.execute(f"COMMENT ON DATABASE {connections.ADMIN_DATABASE} IS '{text}'".encode())
 
 
-def offered(extensions: Iterable[str]) -> str:
-    """The value of `rds.extensions`, by which drivers recognize Aurora."""
+def format_rds_extensions(extensions: Iterable[str]) -> str:
+    """Return the value of `rds.extensions`, by which drivers recognize Aurora."""
     return ", ".join(sorted({*extensions, "aurora_stat_utils"}))
 
 
-def major(version: str) -> int:
-    """The major version of `17.10`, `18beta1` and the like."""
+def parse_major_version(version: str) -> int:
+    """Return the major version of a string such as `17.10` or `18beta1`."""
     digits = version.partition(".")[0]
     return int("".join(character for character in digits if character.isdigit())[:2])
 
 
-def control_value(text: str, name: str) -> str:
-    """A value in pg_controldata's output. Raises ClusterError if it has none of that name."""
-    for line in text.splitlines():
+def parse_controldata_field(output: str, name: str) -> str:
+    """Return a value from pg_controldata's output. Raise ClusterError if it is missing."""
+    for line in output.splitlines():
         key, _, value = line.partition(":")
         if key == name:
             return value.strip()
-    raise ClusterError(f"pg_controldata says nothing of {name!r}.")
+    raise ClusterError(f"The output of pg_controldata has no {name!r}.")
 
 
 def initdb_options(_major: int) -> list[str]:
-    """Options for a small data directory with the locale of Aurora's databases, for every major version.
+    """Return options for a small data directory with the locale of Aurora's databases, for any major version.
 
-    Text is sorted by that locale. Numbers, dates and messages are those of the C locale.
+    Text is sorted by that locale. Numbers, dates and messages use the C locale.
     """
-    options = ["--username=rdsadmin", "--auth=scram-sha-256", "--encoding=UTF8", f"--locale={locales.NAME}"]
+    options = [
+        "--username=rdsadmin",
+        "--auth=scram-sha-256",
+        "--encoding=UTF8",
+        f"--locale={locales.LOCALE_NAME}",
+    ]
     options += [f"--lc-{kind}=C" for kind in ("messages", "monetary", "numeric", "time")]
     return [*options, "--locale-provider=libc", "--no-instructions", "--no-sync", "--wal-segsize=1"]
 
 
-def _fill(server: Server, password: str, preload: str) -> dict[str, Any]:
-    """Create the roles, the functions and the administrator's database. Returns facts for `facts.json`."""
+def _populate_template(server: Server, password: str, preload: str) -> dict[str, Any]:
+    """Create the roles, the functions and the administrator's database. Return the content of `facts.json`."""
 
     def run(database: str, *statements: str) -> None:
         with connections.connect(server.address, password, dbname=database) as connection:
@@ -329,42 +338,45 @@ def _fill(server: Server, password: str, preload: str) -> dict[str, Any]:
     try:
         run(
             "postgres",
-            sql_file("roles.sql"),
+            read_sql_file("roles.sql"),
             "ALTER ROLE rdsadmin VALID UNTIL 'infinity'",
             "ALTER DATABASE template0 ALLOW_CONNECTIONS true",
         )
         # Databases made from template0, as by pg_restore, need Aurora's functions, too.
         for database in ("template0", "template1", "postgres"):
-            run(database, sql_file("functions.sql"))
+            run(database, read_sql_file("functions.sql"))
         run(
             "postgres",
             "ALTER DATABASE template0 ALLOW_CONNECTIONS false",
             "CREATE DATABASE rdsadmin",
             "REVOKE ALL ON DATABASE rdsadmin FROM PUBLIC",
-            # Otherwise no database could be made from these when the system has another C library.
+            # Otherwise these couldn't serve as templates on a system with another C library.
             "UPDATE pg_database SET datcollversion = NULL",
         )
         with connections.connect(server.address, password) as connection:
-            note(connection)
-        # The last checkpoint is then at the beginning of a log file, and never extends into the next.
+            record_system_objects_version(connection)
+        # This puts the last checkpoint at the start of a WAL segment, so that it never extends into the next.
         run("postgres", "SELECT pg_switch_wal()")
         with connections.connect(server.address, password) as connection:
             available = connection.execute("SELECT name FROM pg_available_extensions ORDER BY 1").fetchall()
-            extensions = [name for (name,) in available if not NOT_OFFERED.fullmatch(name)]
-            libraries = connection.execute(_LIBRARIES.encode()).fetchall()
+            extensions = [name for (name,) in available if not REMOVED_EXTENSIONS.fullmatch(name)]
+            libraries = connection.execute(_LIBRARIES_SQL.encode()).fetchall()
             try:
                 icu = bool(connection.execute("SELECT 'a' < 'B' COLLATE \"und-x-icu\"").fetchone())
-            except psycopg.Error:  # a server without it, whether or not the collation is there
+            except psycopg.Error:  # a server without ICU, whether or not the collation exists
                 icu = False
             # Every server of the lab has these two, but pg_settings only shows them when they are set.
-            for name, value in (("rds.extensions", offered(extensions)), ("rds.force_ssl", "1")):
+            for name, value in (
+                ("rds.extensions", format_rds_extensions(extensions)),
+                ("rds.force_ssl", "1"),
+            ):
                 connection.execute("SELECT set_config(%s, %s, false)", (name, value))
-            cursor = connection.execute(_SETTINGS.encode())
+            cursor = connection.execute(_SETTINGS_SQL.encode())
             names = [column.name for column in cursor.description or ()]
             settings = [dict(zip(names, row, strict=True)) for row in cursor]
             for row in settings:
-                if row["name"] in LEAST:  # a cluster's server has other values
-                    row["setting"] = str(BUILT_IN_LIMITS[row["name"]])
+                if row["name"] in TEMPLATE_LIMITS:  # a cluster's server has other values
+                    row["setting"] = str(DEFAULT_LIMITS[row["name"]])
     except psycopg.Error as error:
         raise ClusterError(f"The template could not be filled: {error}") from error
     return {
@@ -375,96 +387,3 @@ def _fill(server: Server, password: str, preload: str) -> dict[str, Any]:
         "icu": icu,
         "password": password,
     }
-
-
-# Spare copies of the template, made ahead of time, so that a new volume or reader only takes a rename.
-#
-# A copy takes longer than the start of a server. Spares are made in the background, a moment after the last one was
-# taken, and only while the disk has room. A copy under a final name (`NAME.spare-1`) is complete; one with `.new-` in
-# its name is left over from an interrupted attempt. Spares are optional: without one, the template is copied. They
-# aren't flushed, so those from an earlier boot of the machine are removed, too.
-
-COUNT = 3
-"""Enough for a writer and two readers. Each takes 30 MB of disk."""
-DELAY_SECONDS = 1.0
-"""How long no spare must have been taken before more are made, which takes processor time and disk."""
-ROOM_BYTES = 2 * 1024**3
-"""With less free disk no spare is made."""
-
-log = logging.getLogger(__name__)
-
-
-class Spares:
-    """The spare copies of one template. Safe to share between threads."""
-
-    def __init__(self, template: Template, count: int = COUNT, delay: float = DELAY_SECONDS) -> None:
-        self._template = template
-        self._count = count
-        self._delay = delay
-        self._wake = threading.Event()
-        self._closed = threading.Event()
-        self._thread: threading.Thread | None = None
-
-    def start(self) -> None:
-        """Begin to make spares in the background. The template must exist."""
-        self._template.take = self.take
-        self._thread = threading.Thread(target=self._run, name="aurora-lab-spares", daemon=True)
-        self._wake.set()
-        self._thread.start()
-
-    def take(self, target: Path) -> bool:
-        """Rename a spare copy to `target`, on the same disk; False if there is none."""
-        if self._thread is None:
-            return False
-        self._wake.set()
-        for number in range(self._count):
-            try:
-                self._path(number).rename(target)
-            except OSError:  # missing, or just taken
-                continue
-            return True
-        return False
-
-    def close(self) -> None:
-        """Make no more spares; returns when no copy is being made."""
-        self._closed.set()
-        self._wake.set()
-        if self._thread is not None:
-            self._thread.join()
-
-    def _path(self, number: int) -> Path:
-        folder = self._template.ensure().parent
-        return folder.with_name(f"{folder.name}.spare-{processes.boot_id()[:8]}{number}")
-
-    def _run(self) -> None:
-        try:
-            self._sweep()
-            while not self._closed.is_set():
-                self._wake.wait()
-                self._wake.clear()
-                if self._closed.wait(self._delay):
-                    return
-                if not self._wake.is_set():
-                    self._make_missing()
-        except (OSError, ToolError) as error:
-            # The disk may be full, for instance: spares are optional.
-            log.warning("No spare copies of the template are made: %s", error)
-
-    def _make_missing(self) -> None:
-        runtime = self._template.runtime
-        for number in range(self._count):
-            path = self._path(number)
-            if self._closed.is_set() or self._wake.is_set():
-                return
-            if path.exists() or shutil.disk_usage(path.parent).free < ROOM_BYTES:
-                continue
-            making = path.with_name(f"{path.name}.new-{secrets.token_hex(4)}")
-            runtime.copy_tree(self._template.ensure(), making)
-            making.rename(path)
-
-    def _sweep(self) -> None:
-        """Remove leftovers of interrupted attempts, and spares of other templates and boots."""
-        own = self._path(0).name[:-1]
-        for path in self._template.folder.glob("*.spare-*"):
-            if ".new-" in path.name or not path.name.startswith(own):
-                self._template.runtime.remove_tree(path)

@@ -1,4 +1,4 @@
-"""The types with which the region and the data plane describe a cluster."""
+"""The errors and value types that the control plane and the data plane share."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from pathlib import Path
 
 
 class ClusterError(Exception):
-    """The data plane could not do something. The message says what happened, in one sentence."""
+    """A data plane operation failed. The message is one sentence."""
 
 
-class OtherVersionError(ClusterError):
-    """A data directory is of another major version than the runtime's PostgreSQL."""
+class VersionMismatchError(ClusterError):
+    """A data directory's major version differs from that of the runtime's PostgreSQL."""
 
 
 class NotReachableError(ClusterError):
@@ -20,7 +20,7 @@ class NotReachableError(ClusterError):
 
 
 class NotTheWriterError(ClusterError):
-    """The instance may not start as the writer, because another one has the role: commits would be lost."""
+    """The instance may not start as the writer, because another one has that role and commits would be lost."""
 
 
 class ParameterError(ClusterError):
@@ -33,12 +33,12 @@ class ParameterError(ClusterError):
 
 @dataclass(frozen=True, slots=True)
 class InstanceSpec:
-    """One instance, as the region wants it to be."""
+    """The desired state of one instance."""
 
     identifier: str
     """The DB instance identifier, which `aurora_db_instance_identifier()` returns. May change."""
     resource_id: str
-    """`db-ABC…`; in lower case the name of its folder and server. Never changes."""
+    """`db-ABC…`. In lower case, it names the instance's folder and server. Never changes."""
     port: int
     """The loopback port of its server."""
     parameters: Mapping[str, str] = field(default_factory=dict)
@@ -51,7 +51,7 @@ class InstanceSpec:
 
 
 @dataclass(frozen=True, slots=True)
-class Master:
+class MasterUser:
     """The master user of a cluster: a login that is not a superuser, as on Aurora."""
 
     username: str
@@ -59,13 +59,13 @@ class Master:
 
 
 @dataclass(frozen=True, slots=True)
-class Source:
-    """The image and log that a volume is restored from."""
+class RestoreSource:
+    """The image that a volume is restored from, and the recovery target."""
 
     image: Path
-    """An image of a volume (see `archive.py`)."""
+    """The folder of the image (see `images.py`)."""
     until: float | None = None
-    """The moment to restore, in seconds since the epoch; None for everything in the image."""
+    """The recovery target, in seconds since the epoch; None for everything in the image."""
     clone: bool = False
     """Whether the new volume counts only the pages in which it differs from the old one."""
 
@@ -77,30 +77,30 @@ class Measurement:
     in_recovery: bool
     """True on a reader."""
     lsn: int
-    """The position in bytes up to which the log is written, on the writer, or replayed, on a reader."""
+    """The LSN up to which the writer has written, or a reader has replayed."""
     lag_ms: float | None
     """How far a reader is behind the writer, in milliseconds; None on the writer."""
     connections: int
-    """Client connections, without the region's own."""
+    """Client connections, excluding the region's."""
     memory: int
-    """Bytes of memory that its processes take (their proportional share)."""
+    """Bytes of memory that its processes use (proportional set size)."""
     cpu_seconds: float = 0.0
-    """CPU that its processes have used since it started."""
+    """CPU time that its processes have used since it started."""
     pages_read: int = 0
-    """Pages of 8 KB that were not in its memory and had to be read, in the learner's databases."""
+    """Pages of 8 KB that were read from outside its buffer cache, in the learner's databases."""
     log_writes: int = 0
-    """How often the server has written log."""
+    """The number of writes to the WAL or, on MySQL, to the redo log."""
     log_bytes: int = 0
-    """Bytes of log records that it has made, whole pages in them included.
+    """Bytes of WAL, including full-page images, or of MySQL's redo log.
 
-    These three are since their statistics began: a crash sets them back to 0, a clean restart does not.
+    This and the two previous counters are reset by a crash, but not by a clean restart.
     """
     stuck: str = ""
-    """Why a reader doesn't follow its writer at the moment; empty if it does."""
+    """The result of the health check: why a reader isn't replicating right now, or empty if it is."""
 
     @property
-    def calm(self) -> bool:
-        """Whether it shows no client, and no log that is still to come."""
+    def is_idle(self) -> bool:
+        """Whether the instance has no clients and no WAL left to replay."""
         return not (self.connections or self.lag_ms or self.stuck)
 
 
@@ -114,6 +114,6 @@ class TopologyRow:
     role: str
     """`writer` or `reader`."""
     session_id: str = ""
-    """A fixed UUID, by default made from the resource id. The writer's row shows MASTER_SESSION_ID."""
+    """A fixed UUID, by default derived from the resource id. The writer's row shows MASTER_SESSION_ID."""
     lag_ms: float | None = None
     """The last measured lag, for other instances, which can't measure it themselves."""

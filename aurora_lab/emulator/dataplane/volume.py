@@ -1,255 +1,286 @@
-"""The cluster volume: it exists before the first instance and outlives the last.
+"""Creates, restores and bootstraps the cluster volume, which exists before the first instance and outlives the last.
 
-It starts as a copy of the template. Roles, passwords and the first database are made by the first writer that
-starts on it (`finish_volume`), so that a new cluster costs one start of a server, not two.
+A new volume is a copy of the template. Its first writer creates the roles, passwords and first database
+(`bootstrap_volume`), so that a new cluster costs one server start, not two. While no instance holds the volume,
+its data directory is called the *seed*.
 """
 
 from __future__ import annotations
 
-import hashlib
-import os
-import re
 import secrets
-import struct
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
 from itertools import chain
 from pathlib import Path
 from time import sleep, time
 
-from aurora_lab.emulator.dataplane import archive as replay
-from aurora_lab.emulator.dataplane import connections, wal
-from aurora_lab.emulator.dataplane.archive import Archive, image_of
-from aurora_lab.emulator.dataplane.configuration import passfile
+from aurora_lab.emulator.dataplane import connections, wal, wal_replay
+from aurora_lab.emulator.dataplane.configuration import render_passfile
 from aurora_lab.emulator.dataplane.connections import (
-    ADMINISTRATOR,
+    ADMIN_USER,
     WRONG_PASSWORD,
     AdminConnection,
-    first_line,
-    verifier,
+    first_error_line,
+    scram_verifier,
 )
-from aurora_lab.emulator.dataplane.layout import STANDBY_SIGNAL, Birth, Writership
-from aurora_lab.emulator.dataplane.servers import REPLICATION_USER, START_SECONDS, STARTING, Servers
+from aurora_lab.emulator.dataplane.images import read_image_manifest
+from aurora_lab.emulator.dataplane.layout import STANDBY_SIGNAL, BootstrapRecord, WriterState
+from aurora_lab.emulator.dataplane.servers import (
+    REPLICATION_USER,
+    START_TIMEOUT_SECONDS,
+    STARTUP_ERRORS,
+    PostgreSqlServers,
+)
 from aurora_lab.emulator.dataplane.types import (
     ClusterError,
-    Master,
+    MasterUser,
     NotReachableError,
     NotTheWriterError,
-    Source,
+    RestoreSource,
 )
-from aurora_lab.emulator.runtime.later import psycopg, sql
-from aurora_lab.emulator.runtime.patience import POLL_SECONDS, Patience
+from aurora_lab.emulator.dataplane.volume_size import fingerprint_volume
+from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
+from aurora_lab.emulator.runtime.lazy_imports import psycopg, sql
+from aurora_lab.emulator.runtime.timeouts import POLL_SECONDS, StallTimeout
 
-PASSWORD_SECONDS = 5.0
-"""How long a change of a password may wait for the write quorum."""
-RESERVED = frozenset({ADMINISTRATOR, REPLICATION_USER, "public", "none"})
+PASSWORD_TIMEOUT_SECONDS = 5.0
+"""How long a password change may wait for the write quorum."""
+RESERVED_USERNAMES = frozenset({ADMIN_USER, REPLICATION_USER, "public", "none"})
 
 
-def create_volume(servers: Servers, master: Master, database: str | None) -> None:
-    """Make the seed, a copy of the template, and record what its first writer still has to create.
+def create_volume(servers: PostgreSqlServers, master: MasterUser, database: str | None) -> None:
+    """Copy the template to the seed, and write the bootstrap record for the first writer.
 
-    Restartable: until the last rename there is no volume, after it there is.
+    Restartable, because the volume exists only after the final rename.
     """
     layout, runtime = servers.layout, servers.runtime
     if has_volume(servers):
         return
-    if master.username.lower() in RESERVED or master.username.lower().startswith(("pg_", "rds")):
+    if master.username.lower() in RESERVED_USERNAMES or master.username.lower().startswith(("pg_", "rds")):
         raise ClusterError(f"{master.username!r} is a reserved name and cannot be the master user's.")
-    template, facts = servers.template.ensure(), servers.template.facts()
-    layout.make()
+    template, metadata = servers.template.ensure_data_dir(), servers.template.metadata()
+    layout.create_folders()
     servers.install_secrets()
-    rubbish = layout.rubbish(layout.seed)
-    if rubbish:
-        for server in runtime.strays(layout.volume, ()):
+    stale = layout.stale_files(layout.seed)
+    if stale:
+        for server in runtime.find_orphans(layout.volume, ()):
             server.kill()
-        servers.sweep(*rubbish)
-    replication = new_passwords(servers)
-    making = layout.new(layout.seed)
-    servers.template.copy(making)
-    layout.set_birth(Birth(template, facts.first_log, master, database, replication))
-    servers.put(making, layout.seed)
+        servers.remove_stale_files(*stale)
+    replication_password = generate_replication_password(servers)
+    temp_dir = layout.temp_path(layout.seed)
+    servers.template.copy_to(temp_dir)
+    layout.set_bootstrap_record(
+        BootstrapRecord(template, metadata.first_segment, master, database, replication_password)
+    )
+    servers.install_data_dir(temp_dir, layout.seed)
 
 
-def new_passwords(servers: Servers) -> str:
-    """Write the cluster's password file, and return the readers' password.
+def generate_replication_password(servers: PostgreSqlServers) -> str:
+    """Generate the readers' password, write the cluster's password file, and return the password.
 
-    Each cluster has its own, even a clone. So its readers can never stream from another cluster's server,
-    which may get the port of a dead server of this one, and has the same system identifier if the template is
-    the same.
+    Each cluster has a different one, even a clone. So its readers can never stream from another cluster's server,
+    which may get the port of a dead server, and has the same system identifier if the template is the same.
     """
-    replication = secrets.token_urlsafe(24)
-    passwords = {ADMINISTRATOR: servers.password, REPLICATION_USER: replication}
-    servers.runtime.write(servers.layout.passfile, passfile(passwords), flush=True)
-    return replication
+    replication_password = secrets.token_urlsafe(24)
+    passwords = {ADMIN_USER: servers.password, REPLICATION_USER: replication_password}
+    servers.runtime.write(servers.layout.passfile, render_passfile(passwords), flush=True)
+    return replication_password
 
 
-def finish_volume(servers: Servers, writer: str) -> None:
-    """Create the cluster's own roles, passwords and first database on the running first writer, if needed.
+def bootstrap_volume(servers: PostgreSqlServers, writer: str) -> None:
+    """Create the cluster's roles, passwords and first database on the running first writer, if needed.
 
-    Restartable: the administrator gets the cluster's password in the last transaction. So as long as the
-    template's password works, everything is still to be done.
+    Restartable: the administrator gets the cluster's password in the last transaction. So as long as the template's
+    password works, everything is still to be done.
 
-    Raises NotReachableError, ClusterError.
+    Raise NotReachableError or ClusterError.
     """
-    birth = servers.layout.birth()
-    if birth is None or birth.master is None or birth.replication is None:
+    bootstrap = servers.layout.bootstrap_record()
+    if bootstrap is None or bootstrap.master is None or bootstrap.replication_password is None:
         return
-    connection = _first_connection(servers, writer, birth.template)
+    connection = _connect_for_bootstrap(servers, writer, bootstrap.template)
     if connection is not None:
-        passwords = {REPLICATION_USER: birth.replication, ADMINISTRATOR: servers.password}
+        passwords = {REPLICATION_USER: bootstrap.replication_password, ADMIN_USER: servers.password}
         try:
             with connection:
-                _fill(connection, birth.master, birth.database, passwords)
+                _create_initial_objects(connection, bootstrap.master, bootstrap.database, passwords)
         except psycopg.Error as error:
-            raise ClusterError(f"The cluster volume could not be finished: {first_line(error)}.") from error
-    servers.layout.set_birth(replace(birth, master=None, database=None, replication=None))
+            raise ClusterError(
+                f"The cluster volume could not be finished: {first_error_line(error)}."
+            ) from error
+    servers.layout.set_bootstrap_record(
+        replace(bootstrap, master=None, database=None, replication_password=None)
+    )
 
 
-def begin_again(servers: Servers, master: Master, database: str | None) -> None:
-    """Have the next start of the first writer finish the volume, if it was wrongly recorded as finished.
+def reset_bootstrap_record(servers: PostgreSqlServers, master: MasterUser, database: str | None) -> None:
+    """Make the next start of the first writer bootstrap a volume that was wrongly recorded as bootstrapped.
 
-    Release 0f9fba8 did that with unused volumes of an earlier release.
+    Release 0f9fba8 did that to unused volumes of an earlier release.
     """
     layout = servers.layout
-    birth = layout.birth()
-    words = [line.split(":")[-2:] for line in layout.passfile.read_text(encoding="utf-8").splitlines()]
-    replication = dict(pair for pair in words if len(pair) == 2).get(REPLICATION_USER)
-    if birth is not None and birth.master is None and replication:
-        layout.set_birth(replace(birth, master=master, database=database, replication=replication))
+    bootstrap = layout.bootstrap_record()
+    entries = [line.split(":")[-2:] for line in layout.passfile.read_text(encoding="utf-8").splitlines()]
+    replication_password = dict(pair for pair in entries if len(pair) == 2).get(REPLICATION_USER)
+    if bootstrap is not None and bootstrap.master is None and replication_password:
+        layout.set_bootstrap_record(
+            replace(bootstrap, master=master, database=database, replication_password=replication_password)
+        )
 
 
-def has_volume(servers: Servers) -> bool:
-    """Whether the volume exists: as a seed, an instance's data directory or, after a failure of the machine,
-    as the log and backup from which it is opened.
+def has_volume(servers: PostgreSqlServers) -> bool:
+    """Return whether the volume exists.
+
+    It may be a seed, an instance's data directory or, after a reboot, the WAL and backup that it is rebuilt from.
     """
     layout = servers.layout
-    if layout.seed.exists() or any(layout.data(name).exists() for name in layout.names()):
+    if layout.seed.exists() or any(layout.data_dir(name).exists() for name in layout.instance_names()):
         return True
     return any(layout.volume.glob("*.old-*")) or any(layout.instances.glob("*.old-*"))
 
 
-def take_volume(servers: Servers, name: str) -> None:
+def attach_volume(servers: PostgreSqlServers, name: str) -> None:
     """Give the volume to the instance that will be the writer.
 
-    Restartable: the writer is recorded before the seed is renamed, which is one step. Raises
-    NotTheWriterError if another instance has the data, ClusterError if there are none.
+    Restartable, because the writer is recorded before the seed is renamed. Raise NotTheWriterError if another
+    instance has the data, or ClusterError if there are none.
     """
     layout = servers.layout
-    state = layout.writership()
-    holder = state.writer
+    state = layout.writer_state()
+    current_writer = state.writer
     if state.successor is not None and state.successor != name:
-        _give_up_promotion(servers, state.successor)
-    if holder is not None and holder != name and layout.data(holder).exists():
-        raise NotTheWriterError(f"{name} cannot start as the writer: {holder} is, and has the latest data.")
+        _cancel_promotion(servers, state.successor)
+    if current_writer is not None and current_writer != name and layout.data_dir(current_writer).exists():
+        raise NotTheWriterError(
+            f"{name} cannot start as the writer: {current_writer} is, and has the latest data."
+        )
     if layout.seed.exists():
         # Whatever this instance had before is older than the seed.
-        servers.discard(layout.data(name))
-        layout.set_writership(Writership(name))
-        servers.put(layout.seed, layout.data(name), flushed=True)
-    elif not layout.data(name).exists():
+        servers.remove_data_dir(layout.data_dir(name))
+        layout.set_writer_state(WriterState(name))
+        servers.install_data_dir(layout.seed, layout.data_dir(name), flushed=True)
+    elif not layout.data_dir(name).exists():
         raise ClusterError(
             f"There is no cluster volume in {layout.folder}: its files are gone. Delete the cluster and its instances."
         )
-    elif state != Writership(name):
-        layout.set_writership(Writership(name))
-    (layout.data(name) / STANDBY_SIGNAL).unlink(missing_ok=True)
+    elif state != WriterState(name):
+        layout.set_writer_state(WriterState(name))
+    (layout.data_dir(name) / STANDBY_SIGNAL).unlink(missing_ok=True)
 
 
-def keep_volume(servers: Servers, name: str) -> None:
-    """Turn the data directory of the last instance into the seed again.
+def detach_volume(servers: PostgreSqlServers, name: str) -> None:
+    """Turn the data directory of the last instance back into the seed.
 
-    Restartable: the rename is one step. An existing seed is newer, and stays.
+    Restartable, because the rename is atomic. An existing seed is newer, and stays.
     """
     layout = servers.layout
-    if layout.data(name).exists() and not layout.seed.exists():
-        layout.data(name).rename(layout.seed)
+    if layout.data_dir(name).exists() and not layout.seed.exists():
+        layout.data_dir(name).rename(layout.seed)
     if layout.seed.exists():
-        layout.set_writership(Writership())
+        layout.set_writer_state(WriterState())
 
 
-def set_password(servers: Servers, writer: str, username: str, password: str) -> None:
-    """Change a user's password; the server sees, and may log, only its verifier.
+def set_password(servers: PostgreSqlServers, writer: str, username: str, password: str) -> None:
+    """Change a user's password. The server sees, and may log, only its verifier.
 
-    Returns when a write quorum has it, like a learner's commit; the administrator's other commits don't wait.
-    Raises NotReachableError without a write quorum.
+    This is a quorum commit like a learner's, although the administrator's other commits don't wait. Raise
+    NotReachableError if there is no write quorum.
     """
-    with servers.sessions.use(writer, PASSWORD_SECONDS) as connection, connection.transaction():
-        secret = verifier(connection, username, password)
+    with (
+        servers.sessions.cached_connection(writer, PASSWORD_TIMEOUT_SECONDS) as connection,
+        connection.transaction(),
+    ):
+        secret = scram_verifier(connection, username, password)
         connection.execute("SET LOCAL synchronous_commit = on")
         connection.execute(
             sql.SQL("ALTER ROLE {} PASSWORD {}").format(sql.Identifier(username), sql.Literal(secret))
         )
 
 
-def _give_up_promotion(servers: Servers, successor: str) -> None:
-    """Make sure that an unfinished promotion never happens. Raises NotTheWriterError if it already has.
+def _cancel_promotion(servers: PostgreSqlServers, successor: str) -> None:
+    """Cancel an unfinished promotion. Raise NotTheWriterError if the successor has already been promoted.
 
-    PostgreSQL removes the standby's signal file before a promoted server can write. So if the file exists and
-    the server is dead, the server hasn't written anything.
+    PostgreSQL removes `standby.signal` before a promoted server can write. So if the file exists and the server is
+    dead, the server hasn't written anything.
     """
     layout = servers.layout
-    if not layout.data(successor).exists():
+    if not layout.data_dir(successor).exists():
         return
     if layout.is_standby(successor):
         servers.kill(successor)
     if not layout.is_standby(successor):
         raise NotTheWriterError(f"{successor} has been promoted: finish its promotion first.")
-    layout.set_writership(Writership(layout.writership().writer))
+    layout.set_writer_state(WriterState(layout.writer_state().writer))
 
 
-def _first_connection(servers: Servers, writer: str, template: Path) -> AdminConnection | None:
-    """The administrator's connection with the template's password; None if the cluster's own is already set.
+def _connect_for_bootstrap(servers: PostgreSqlServers, writer: str, template: Path) -> AdminConnection | None:
+    """Connect as the administrator with the template's password. Return None if the cluster's is already set.
 
-    Raises NotReachableError, ClusterError.
+    Raise NotReachableError or ClusterError.
     """
-    for password in chain(servers.template.passwords(template), [servers.password]):
-        connection = _connection(servers, writer, password)
+    for password in chain(servers.template.candidate_passwords(template), [servers.password]):
+        connection = _try_password(servers, writer, password)
         if connection is not None and password == servers.password:
             connection.close()
             return None
         if connection is not None:
             return connection
-    return _let_in(servers, writer)
+    return _reset_admin_password(servers, writer)
 
 
-def _let_in(servers: Servers, writer: str) -> AdminConnection:
-    """The administrator's connection to a volume whose template is gone, and with it the only password.
+def _reset_admin_password(servers: PostgreSqlServers, writer: str) -> AdminConnection:
+    """Set a new administrator password in single-user mode, and return a connection.
 
-    The home of a region may come without its templates. Raises ToolError, ServerStartError, ClusterError.
+    This is needed if the only password is gone with the template, as in a home that was copied without its templates.
+    Raise ToolError, ServerStartError or ClusterError.
     """
-    layout, record, password = servers.layout, servers.layout.record(writer), secrets.token_urlsafe(24)
+    layout, record, password = (
+        servers.layout,
+        servers.layout.instance_record(writer),
+        secrets.token_urlsafe(24),
+    )
     assert record is not None, "it has been started"
     servers.stop(writer)
-    # Nobody is there for whom a commit could wait.
-    alone = ("-c", "synchronous_standby_names=", "-c", "shared_preload_libraries=")
-    command = ("postgres", "--single", "-F", "-D", str(layout.data(writer)), *alone, "template1")
-    servers.runtime.tool(layout.folder, *command, text=f"ALTER ROLE {ADMINISTRATOR} PASSWORD '{password}'\n")
+    # No storage node is attached, so a commit must not wait for one.
+    single_user_options = ("-c", "synchronous_standby_names=", "-c", "shared_preload_libraries=")
+    command = (
+        "postgres",
+        "--single",
+        "-F",
+        "-D",
+        str(layout.data_dir(writer)),
+        *single_user_options,
+        "template1",
+    )
+    servers.runtime.run_tool(
+        layout.folder, *command, stdin=f"ALTER ROLE {ADMIN_USER} PASSWORD '{password}'\n"
+    )
     servers.start(record.spec, reader=False)
-    connection = _connection(servers, writer, password)
+    connection = _try_password(servers, writer, password)
     if connection is None:
         raise ClusterError(f"The cluster volume in {layout.folder} does not let the administrator in.")
     return connection
 
 
-def _connection(servers: Servers, writer: str, password: str) -> AdminConnection | None:
-    """The administrator's connection; None if the password is wrong. Raises NotReachableError."""
-    patience = Patience(START_SECONDS)
+def _try_password(servers: PostgreSqlServers, writer: str, password: str) -> AdminConnection | None:
+    """Connect as the administrator, or return None if the password is wrong. Raise NotReachableError."""
+    timeout = StallTimeout(START_TIMEOUT_SECONDS)
     while True:
         try:
-            return connections.connect(servers.need(writer).address, password)
+            return connections.connect(servers.require_running(writer).address, password)
         except psycopg.OperationalError as error:
             if WRONG_PASSWORD in str(error):
                 return None
-            if patience.ends() or not any(sign in str(error) for sign in STARTING):
-                message = f"The server of {writer} does not answer ({first_line(error)})."
+            if timeout.expired() or not any(text in str(error) for text in STARTUP_ERRORS):
+                message = f"The server of {writer} does not answer ({first_error_line(error)})."
                 raise NotReachableError(message) from error
         sleep(POLL_SECONDS)
 
 
-def _fill(
-    connection: AdminConnection, master: Master, database: str | None, passwords: Mapping[str, str]
+def _create_initial_objects(
+    connection: AdminConnection, master: MasterUser, database: str | None, passwords: Mapping[str, str]
 ) -> None:
-    """Create the master user (TLS: FACTS 3.27), the first database, and last the cluster's own passwords."""
+    """Create the master user (TLS: FACTS 3.27) and the first database, and finally set the lab's passwords."""
 
     def run(text: str, *names: str, password: str | None = None) -> None:
         values: list[sql.Composable] = [sql.Identifier(name) for name in names]
@@ -257,189 +288,82 @@ def _fill(
             values.append(sql.Literal(password))
         connection.execute(sql.SQL(text).format(*values))
 
-    owned = ["postgres", "template1"]
-    if database is not None and database not in owned:
-        owned.append(database)
-        # Outside a transaction, as PostgreSQL requires; an earlier try may have created it.
-        known = connection.execute("SELECT FROM pg_database WHERE datname = %s", (database,)).fetchall()
-        if not known:
+    initial_databases = ["postgres", "template1"]
+    if database is not None and database not in initial_databases:
+        initial_databases.append(database)
+        # Outside a transaction, as PostgreSQL requires. An earlier attempt may have created it.
+        exists = connection.execute("SELECT FROM pg_database WHERE datname = %s", (database,)).fetchall()
+        if not exists:
             run("CREATE DATABASE {}", database)
     with connection.transaction():
         # The master user's password is hashed in the usual number of rounds; the lab's are long and random.
         run(
             "CREATE ROLE {} LOGIN CREATEDB CREATEROLE VALID UNTIL 'infinity' PASSWORD {}",
             master.username,
-            password=verifier(connection, master.username, master.password),
+            password=scram_verifier(connection, master.username, master.password),
         )
         run("GRANT rds_superuser TO {} WITH ADMIN OPTION", master.username)
         # As on Aurora, the master user owns a cluster's initial databases, except the administrator's.
-        for name in owned:
+        for name in initial_databases:
             run("ALTER DATABASE {} OWNER TO {}", name, master.username)
         if connection.info.server_version >= 160000:
             connection.execute("SET LOCAL scram_iterations = 1")
-        for user, word in passwords.items():
-            run("ALTER ROLE {} PASSWORD {}", user, password=verifier(connection, user, word))
-
-
-# The size of a volume's own data: the pages in which a clone differs from its source (FACTS 11.8, 11.9).
-#
-# When a clone is made, a fingerprint of its 8 KB pages is kept. Its volume then counts the pages that are
-# different or new: those that copy-on-write storage would have had to copy. PostgreSQL also changes pages when it
-# first reads newly committed rows (hint bits); they count too, unless VACUUM (FREEZE) came before.
-#
-# A page of a table or an index begins with the log position of its last change, so those aren't read for the
-# fingerprint. Other pages have digests, and so have all pages of an earlier release's clones.
-#
-# The space on this machine's disk is another matter. If the file system can share blocks between files (reflinks:
-# Btrfs, XFS), a new clone is as cheap as on Aurora. Elsewhere its files are copied in full, because PostgreSQL
-# changes its files in place.
-
-PAGE = 8192
-_DIGEST = 8
-_FOLDERS = ("base", "global", "pg_xact", "pg_multixact")
-"""The folders of a data directory that belong to the volume; the rest is an instance's own."""
-_NOT = ("pg_internal.init", "pg_control", "pg_filenode.map", "PG_VERSION")
-_RELATION = re.compile(r"(base/\d+|global)/\d+(\.\d+)?")
-_POSITION = struct.Struct("=II")
-_Stamp = tuple[int, int]
-
-
-def fingerprint(data: Path, position: int) -> dict[str, str]:
-    """By file: the `position` in the log, its time and its size for a table or an index; else its pages' digests."""
-    found = {}
-    for name in _files(data):
-        if _RELATION.fullmatch(name):
-            state = (data / name).stat()
-            found[name] = f"{position} {state.st_mtime_ns} {state.st_size}"
-        else:
-            found[name] = b"".join(_digests(data / name)).hex()
-    return found
-
-
-class Pages:
-    """Counts the bytes of one volume; reads only files that have changed since. Not for several threads."""
-
-    def __init__(self, fork: dict[str, str] | None) -> None:
-        """`fork`: the fingerprint of a clone when it was made; None if nothing is shared."""
-        self._fork = fork or None
-        self._known: dict[str, tuple[_Stamp, int]] = {}
-
-    @property
-    def shares(self) -> bool:
-        """Whether the volume is a clone."""
-        return self._fork is not None
-
-    def used(self, data: Path) -> int:
-        """Bytes of a data directory's pages that are not shared. Changes still in memory don't count."""
-        total, top = 0, str(data)
-        for name in _files(data):
-            try:
-                state = os.stat(f"{top}/{name}")  # noqa: PTH116 - a Path for each of 1,000 files took longer than this
-                if self._fork is None:
-                    total += -(-state.st_size // PAGE) * PAGE
-                    continue
-                stamp = (state.st_mtime_ns, state.st_size)
-                known = self._known.get(name)
-                if known is None or known[0] != stamp:
-                    known = self._known[name] = (
-                        stamp,
-                        self._own(self._fork.get(name, ""), data / name, stamp),
-                    )
-            except FileNotFoundError:  # dropped meanwhile
-                continue
-            total += known[1]
-        return total
-
-    @staticmethod
-    def _own(at_first: str, file: Path, stamp: _Stamp) -> int:
-        if " " in at_first:
-            position, changed, size = map(int, at_first.split())
-            if stamp == (changed, size):
-                return 0
-            pages = enumerate(_pages(file))
-            return PAGE * sum(number * PAGE >= size or _changed_at(page) > position for number, page in pages)
-        before = bytes.fromhex(at_first)
-        at_fork = [before[start : start + _DIGEST] for start in range(0, len(before), _DIGEST)]
-        own = 0
-        for number, digest in enumerate(_digests(file)):
-            own += number >= len(at_fork) or at_fork[number] != digest
-        return own * PAGE
-
-
-def _files(data: Path) -> Iterator[str]:
-    for top in _FOLDERS:
-        for folder, folders, names in os.walk(data / top):
-            folders[:] = [each for each in folders if each != "pgsql_tmp"]
-            here = os.path.relpath(folder, data)
-            # Files of temporary tables begin with `t`.
-            yield from [f"{here}/{name}" for name in names if name[0] != "t" and name not in _NOT]
-
-
-def _pages(file: Path) -> Iterator[bytes]:
-    with file.open("rb") as opened:
-        while page := opened.read(PAGE):
-            yield page
-
-
-def _digests(file: Path) -> Iterator[bytes]:
-    return (hashlib.blake2b(page, digest_size=_DIGEST).digest() for page in _pages(file))
-
-
-def _changed_at(page: bytes) -> int:
-    high, low = _POSITION.unpack_from(page.ljust(_POSITION.size, b"\0"))
-    return int(high << 32 | low)
-
-
-# Makes a volume from an image: all of it, or as it was at a moment (FACTS 11.2, 11.3).
+        for user, user_password in passwords.items():
+            run("ALTER ROLE {} PASSWORD {}", user, password=scram_verifier(connection, user, user_password))
 
 
 def restore_volume(
-    servers: Servers, archive: Archive, source: Source, master: Master, database: str | None
+    servers: PostgreSqlServers,
+    archive: BackupArchive,
+    source: RestoreSource,
+    master: MasterUser,
+    database: str | None,
 ) -> None:
-    """Make the seed from an image. `master` and `database` are only created if the image lacks them.
+    """Create the seed from an image, in full or up to a recovery target (FACTS 11.2, 11.3).
 
-    Restartable: the volume exists only after the last rename. The backup of the new volume begins with the
-    same base and log, as links, so it takes no space.
+    `master` and `database` are only created if the image lacks them. The new volume's backup starts with hard links
+    to the image's base backup and WAL, so it takes no space.
 
-    Raises BackupError, ServerStartError, ToolError, ClusterError.
+    Restartable, because the volume exists only after the final rename. Raise BackupError, ServerStartError, ToolError
+    or ClusterError.
     """
     layout, runtime = servers.layout, servers.runtime
     if has_volume(servers):
         return
-    layout.make()
+    layout.create_folders()
     servers.install_secrets()
-    for server in runtime.strays(layout.volume, ()):
+    for server in runtime.find_orphans(layout.volume, ()):
         server.kill()
-    servers.sweep(*layout.all_rubbish())
-    replication = new_passwords(servers)
-    making = layout.new(layout.seed)
-    server = replay.restore(servers, source.image, making, source.until)
+    servers.remove_stale_files(*layout.all_stale_files())
+    replication_password = generate_replication_password(servers)
+    temp_dir = layout.temp_path(layout.seed)
+    server = wal_replay.restore_image(servers, source.image, temp_dir, source.until)
     try:
-        got_in = replay.administrator(servers, server)
-        if got_in is None:
+        login = wal_replay.try_connect_as_admin(servers, server)
+        if login is None:
             raise ClusterError("The restored volume does not let the administrator in.")
-        connection, finished = got_in
+        connection, is_bootstrapped = login
         with connection:
-            if finished:
-                secret = verifier(connection, REPLICATION_USER, replication)
+            if is_bootstrapped:
+                secret = scram_verifier(connection, REPLICATION_USER, replication_password)
                 command = sql.SQL("ALTER ROLE {} PASSWORD {}")
                 connection.execute(command.format(sql.Identifier(REPLICATION_USER), sql.Literal(secret)))
-            ((position,),) = connection.execute("SELECT (pg_current_wal_insert_lsn() - '0/0')::bigint")
+            ((lsn,),) = connection.execute("SELECT (pg_current_wal_insert_lsn() - '0/0')::bigint")
     finally:
         server.stop("fast")
         server.kill()
-    own_log = making / "pg_wal"
-    archive.adopt(source.image, own_log, wal.last_segment(own_log), time())
-    # The replayed log, and files for log to come, are no longer needed, and may be most of the volume.
-    wal.keep_only_checkpoint(own_log, replay.redo_log(servers, making))
-    layout.set_limits(image_of(source.image).limits)
-    template = servers.template.ensure()
-    if finished:
-        layout.set_birth(Birth(template, ""))
+    pg_wal = temp_dir / "pg_wal"
+    archive.initialize_from_image(source.image, pg_wal, wal.last_written_segment(pg_wal), time())
+    # The replayed and the preallocated segments are no longer needed, and may be most of the volume.
+    wal.trim_to_checkpoint(pg_wal, wal_replay.read_redo_segment(servers, temp_dir))
+    layout.set_writer_limits(read_image_manifest(source.image).limits)
+    template = servers.template.ensure_data_dir()
+    if is_bootstrapped:
+        layout.set_bootstrap_record(BootstrapRecord(template, ""))
     else:
-        layout.set_birth(Birth(template, "", master, database, replication))
+        layout.set_bootstrap_record(BootstrapRecord(template, "", master, database, replication_password))
     if source.clone:
-        layout.set_fork(fingerprint(making, position))
-    servers.sweep(making.with_name(f"{making.name}.log"))
-    runtime.flush(making)
-    making.rename(layout.seed)
+        layout.set_clone_fingerprint(fingerprint_volume(temp_dir, lsn))
+    servers.remove_stale_files(temp_dir.with_name(f"{temp_dir.name}.log"))
+    runtime.flush(temp_dir)
+    temp_dir.rename(layout.seed)

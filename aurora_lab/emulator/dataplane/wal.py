@@ -10,8 +10,8 @@ import struct
 from collections.abc import Mapping
 from pathlib import Path
 
-from aurora_lab.emulator.dataplane import log_copies
-from aurora_lab.emulator.dataplane.log_copies import HISTORY, PARTIAL, SEGMENT_BYTES
+from aurora_lab.emulator.dataplane import wal_files
+from aurora_lab.emulator.dataplane.wal_files import HISTORY_PATTERN, PARTIAL_SUFFIX, SEGMENT_BYTES
 
 PAGE_BYTES = 8192
 _PAGE_HEADER = struct.Struct("=8xQI")
@@ -25,11 +25,11 @@ def segment_name(timeline: int, lsn: int) -> str:
 
 
 def segment_start(name: str) -> int:
-    return log_copies.start_of(name, SEGMENT_BYTES)
+    return wal_files.segment_start_lsn(name, SEGMENT_BYTES)
 
 
-def timeline_of(name: str) -> int:
-    """The timeline of a segment or a history file."""
+def parse_timeline(name: str) -> int:
+    """Return the timeline of a segment or a history file."""
     return int(name[:8], 16)
 
 
@@ -38,38 +38,44 @@ def format_lsn(lsn: int) -> str:
 
 
 def timeline_starts(folder: Path, timeline: int) -> dict[int, int]:
-    """The LSN at which a timeline and each of its ancestors begin. Without a history file, it has no ancestors."""
+    """Return the LSN at which a timeline and each of its ancestors begin. Without a history file, it has none."""
     try:
-        ends = log_copies.forks(folder / f"{timeline:08X}.history")
+        ends = wal_files.read_timeline_ends(folder / f"{timeline:08X}.history")
     except FileNotFoundError:
         return {timeline: 0}
     ancestors = sorted(ends)
-    return dict(zip([*ancestors, timeline], [0, *(ends[each] for each in ancestors)], strict=True))
+    return dict(zip([*ancestors, timeline], [0, *(ends[ancestor] for ancestor in ancestors)], strict=True))
 
 
-def segment_at(starts: Mapping[int, int], lsn: int) -> str:
-    """The segment from which a replay reads an LSN. Where timelines fork, the newer one's file has both parts."""
+def segment_for_lsn(start_lsns: Mapping[int, int], lsn: int) -> str:
+    """Return the segment from which a replay reads an LSN. At a fork, the newer timeline's file has both parts."""
     number = lsn // SEGMENT_BYTES
-    return segment_name(max(each for each, start in starts.items() if start // SEGMENT_BYTES <= number), lsn)
+    return segment_name(
+        max(timeline for timeline, start in start_lsns.items() if start // SEGMENT_BYTES <= number), lsn
+    )
 
 
 def segments_between(folder: Path, first: str, last: str) -> list[str]:
-    """The segments that a replay reads from `first` on, before it comes to `last`. `folder` has the history files."""
-    starts = timeline_starts(folder, timeline_of(last))
+    """Return the segments that a replay reads from `first` up to, but excluding, `last`.
+
+    `folder` has the history files.
+    """
+    starts = timeline_starts(folder, parse_timeline(last))
     return [
-        segment_at(starts, lsn) for lsn in range(segment_start(first), segment_start(last), SEGMENT_BYTES)
+        segment_for_lsn(starts, lsn)
+        for lsn in range(segment_start(first), segment_start(last), SEGMENT_BYTES)
     ]
 
 
-def last_page(pg_wal: Path) -> tuple[int, int]:
-    """The timeline and LSN of the last page that a primary has written, by its files alone. Raises OSError.
+def last_written_page(pg_wal: Path) -> tuple[int, int]:
+    """Return the timeline and LSN of the last page that a primary has written, from its files. Raise OSError.
 
-    Preallocated and recycled segments lie beyond it: their pages have other LSNs, or none.
+    Preallocated and recycled segments are skipped, because their pages have other LSNs, or none.
     """
-    histories = (file.name for file in pg_wal.iterdir() if HISTORY.fullmatch(file.name))
-    timeline = max(map(timeline_of, histories), default=1)
-    for file in reversed(log_copies.finished(pg_wal)):
-        if timeline_of(file.name) != timeline:
+    histories = (file.name for file in pg_wal.iterdir() if HISTORY_PATTERN.fullmatch(file.name))
+    timeline = max(map(parse_timeline, histories), default=1)
+    for file in reversed(wal_files.complete_segments(pg_wal)):
+        if parse_timeline(file.name) != timeline:
             continue
         content, start = file.read_bytes(), segment_start(file.name)
         offset = 0
@@ -80,27 +86,27 @@ def last_page(pg_wal: Path) -> tuple[int, int]:
     raise FileNotFoundError(f"{pg_wal} has no WAL of timeline {timeline}")
 
 
-def last_segment(pg_wal: Path) -> str:
-    """The segment in which a primary's WAL ends. Raises OSError."""
-    return segment_name(*last_page(pg_wal))
+def last_written_segment(pg_wal: Path) -> str:
+    """Return the segment in which a primary's WAL ends. Raise OSError."""
+    return segment_name(*last_written_page(pg_wal))
 
 
-def keep_only_checkpoint(pg_wal: Path, redo_segment: str) -> None:
+def trim_to_checkpoint(pg_wal: Path, redo_segment: str) -> None:
     """Remove the segments that a cleanly stopped primary doesn't need. Its checkpoint record may span two."""
-    needed = (redo_segment, last_segment(pg_wal))
-    for segment in log_copies.finished(pg_wal):
+    needed = (redo_segment, last_written_segment(pg_wal))
+    for segment in wal_files.complete_segments(pg_wal):
         if segment.name not in needed:
             segment.unlink()
 
 
-def is_one_unfinished_record(folder: Path, timeline: int, start: int, end: int) -> bool:
-    """Whether the WAL between two LSNs is only the beginning of one record, at which a replay rightly ends.
+def is_incomplete_record(folder: Path, timeline: int, start: int, end: int) -> bool:
+    """Return whether the WAL between two LSNs is only the beginning of one record, where a replay must end.
 
     WAL is copied while it is written, so a copy may end inside a record, even several segments after its start.
     """
     starts = timeline_starts(folder, timeline)
     page = start - start % PAGE_BYTES
-    content = _read_page(folder, segment_at(starts, page), page)
+    content = _read_page(folder, segment_for_lsn(starts, page), page)
     offset = max(start - page, _header_bytes(page))
     if page + offset >= end:
         return True
@@ -109,7 +115,10 @@ def is_one_unfinished_record(folder: Path, timeline: int, start: int, end: int) 
         remaining -= PAGE_BYTES - offset
         page += PAGE_BYTES
         offset = _header_bytes(page)
-        if _PAGE_HEADER.unpack_from(_read_page(folder, segment_at(starts, page), page)) != (page, remaining):
+        if _PAGE_HEADER.unpack_from(_read_page(folder, segment_for_lsn(starts, page), page)) != (
+            page,
+            remaining,
+        ):
             return False
     return bool(page + offset + remaining > end)
 
@@ -119,10 +128,10 @@ def _header_bytes(page: int) -> int:
 
 
 def _read_page(folder: Path, segment: str, lsn: int) -> bytes:
-    """A page of a finished or partial segment; zeros for whatever is missing."""
-    for file in (folder / segment, folder / f"{segment}{PARTIAL}"):
+    """Return a page of a complete or partial segment, with zeros for missing bytes."""
+    for file in (folder / segment, folder / f"{segment}{PARTIAL_SUFFIX}"):
         if file.exists():
-            with file.open("rb") as opened:
-                opened.seek(lsn % SEGMENT_BYTES)
-                return opened.read(PAGE_BYTES).ljust(PAGE_BYTES, b"\0")
+            with file.open("rb") as stream:
+                stream.seek(lsn % SEGMENT_BYTES)
+                return stream.read(PAGE_BYTES).ljust(PAGE_BYTES, b"\0")
     return bytes(PAGE_BYTES)

@@ -15,7 +15,7 @@ from collections.abc import Callable, Mapping, Set
 from contextlib import suppress
 from dataclasses import dataclass, field
 
-from aurora_lab.emulator.runtime.ports import free_server_port, is_free
+from aurora_lab.emulator.runtime.ports import find_free_port, is_port_free
 
 TRIES = 8
 """Addresses tried for a name. The chance that two names get the same one is one in sixteen million."""
@@ -143,6 +143,6 @@ def router_address(preferred: tuple[str, int] | None = None) -> tuple[str, int]:
     last = ADDRESSES_TRIED if sys.platform == "linux" else 1
     candidates += [(f"127.0.0.{number}", POSTGRESQL_PORT) for number in range(1, last + 1)]
     for host, port in candidates:
-        if is_free(host, port):
+        if is_port_free(host, port):
             return host, port
-    return LOOPBACK, free_server_port()
+    return LOOPBACK, find_free_port()

@@ -10,7 +10,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from aurora_lab.emulator.endpoints.names import normal
-from aurora_lab.emulator.runtime.later import difflib
+from aurora_lab.emulator.runtime.lazy_imports import difflib
 
 
 @dataclass(frozen=True, slots=True)

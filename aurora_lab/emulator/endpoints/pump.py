@@ -214,7 +214,7 @@ class Pump:
         for flow in (up, down):
             self._flows[flow.fd] = flow
             if self._relay:
-                self._relay.route(flow.fd, flow.back.fd)
+                self._relay.set_route(flow.fd, flow.back.fd)
             self._watch(flow)
 
     def open(self) -> Counter[str]:
@@ -368,7 +368,7 @@ class Pump:
             if one.watched:
                 self._poller.watch(one.fd, one.watched, 0)
             if self._relay:
-                self._relay.route(one.fd, 0)
+                self._relay.set_route(one.fd, 0)
             one.source.close()
             if one.counts:
                 self._uncount(one)

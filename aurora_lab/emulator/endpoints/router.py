@@ -30,7 +30,7 @@ from aurora_lab.emulator.endpoints.dns import Resolver
 from aurora_lab.emulator.endpoints.doorway import Doorway
 from aurora_lab.emulator.endpoints.pump import PumpProcess, PumpThread, new_pump
 from aurora_lab.emulator.endpoints.refusal import Refusal, refusal_context
-from aurora_lab.emulator.runtime.patience import crowd
+from aurora_lab.emulator.runtime.timeouts import load_factor
 
 OPENING_SECONDS = 15.0
 """How long a client may take for its opening."""
@@ -185,7 +185,7 @@ class Router:
 
         if self._loop is None:
             return {}
-        return asyncio.run_coroutine_threadsafe(look(), self._loop).result(ANSWER_SECONDS * crowd())
+        return asyncio.run_coroutine_threadsafe(look(), self._loop).result(ANSWER_SECONDS * load_factor())
 
     def redirects(self) -> dict[str, tuple[int, int]]:
         """MySQL's endpoints without an address of their own: the port that clients ask for, and the endpoint's own."""

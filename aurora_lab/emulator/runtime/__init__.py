@@ -1,1 +1,1 @@
-"""Runs database servers: as processes of this machine (`embedded`) or in containers (`containers`)."""
+"""Runs database servers as local processes (`embedded`) or in containers (`containers`)."""

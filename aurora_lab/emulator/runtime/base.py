@@ -1,8 +1,7 @@
-"""The data plane's interface to a runtime: run a tool, start a server, find one that a dead region left.
+"""The data plane's interface to a runtime, which runs tools, starts servers and finds orphaned ones.
 
-Two runtimes implement it with the same meaning, so the code above doesn't depend on which one is used:
-`embedded` starts the binaries of a wheel, `containers` starts a container for each server. In both, a server
-sees its files under the same absolute paths as the region.
+Two runtimes implement it with the same behavior. `embedded` runs local processes, and `containers` starts a container
+for each server. In both, a server sees its files under the same absolute paths as the region.
 """
 
 from __future__ import annotations
@@ -14,47 +13,47 @@ from typing import Protocol
 
 
 class RuntimeUnavailableError(Exception):
-    """This machine cannot run servers this way. The message says what is missing and what to do."""
+    """The runtime can't run servers on this machine. The message says what is missing and what to do."""
 
 
 class ToolError(Exception):
-    """A PostgreSQL tool (initdb, pg_basebackup, pg_rewind …) failed; the message has its last output."""
+    """A PostgreSQL tool (initdb, pg_basebackup, pg_rewind …) failed. The message has its last output."""
 
 
 class ServerStartError(Exception):
-    """A server ended, or didn't accept connections in time; the message has the end of its log."""
+    """A server exited, or didn't accept connections in time. The message has the tail of its log."""
 
 
 @dataclass(frozen=True, slots=True)
 class ServerSpec:
     name: str
-    """Unique on this machine; lower-case letters, digits and hyphens; the container's name too."""
+    """Unique on this machine, in lower-case letters, digits and hyphens. Also the container's name."""
     root: Path
     """The cluster's folder. The server and its tools may read and write below it, and nowhere else."""
     data: Path
     """The data directory, below `root`."""
     port: int
-    """The loopback port of this machine on which the server is reached."""
+    """The server's port on this machine's loopback interface."""
     settings: Mapping[str, str] = field(default_factory=dict)
-    """More settings for the server's command line (`-c name=value`)."""
+    """Additional settings for the server's command line (`-c name=value`)."""
 
     @property
-    def log(self) -> Path:
+    def log_file(self) -> Path:
         return self.data.with_name(self.data.name + ".log")
 
-    def arguments(self, host: str, **more: str) -> list[str]:
-        """The arguments of `postgres`, which listens on `host`; `settings` win over `more`."""
-        own = {"listen_addresses": host, "unix_socket_directories": "", "cluster_name": self.name}
+    def postgres_arguments(self, host: str, **defaults: str) -> list[str]:
+        """Return the arguments for a `postgres` that listens on `host`. `settings` override `defaults`."""
+        base_settings = {"listen_addresses": host, "unix_socket_directories": "", "cluster_name": self.name}
         arguments = ["-D", str(self.data), "-p", str(self.port)]
-        for name, value in {**own, **more, **self.settings}.items():
+        for name, value in {**base_settings, **defaults, **self.settings}.items():
             arguments += ["-c", f"{name}={value}"]
         return arguments
 
 
 class Server(Protocol):
-    """A server that was started, or found running.
+    """A handle to a server process.
 
-    Any method may raise RuntimeUnavailableError if servers run in containers and the engine has stopped.
+    In the container runtime, any method may raise RuntimeUnavailableError if the container engine has stopped.
     """
 
     @property
@@ -62,196 +61,188 @@ class Server(Protocol):
 
     @property
     def address(self) -> tuple[str, int]:
-        """Host and port for processes of this machine."""
+        """The host and port that local processes connect to."""
 
     @property
     def peer_address(self) -> tuple[str, int]:
-        """Host and port for the region's other servers and tools, as in replication."""
+        """The host and port that the region's other servers and tools connect to, as for replication."""
 
-    def running(self) -> bool:
-        """Whether the server's main process is alive; a frozen one is."""
+    def is_running(self) -> bool:
+        """Whether the server's main process is alive. A frozen server counts as running."""
 
     def wait(self, seconds: float) -> bool:
-        """Wait until the server has ended. Returns whether it did within `seconds`."""
+        """Wait for the server to exit, and return whether it did within `seconds`."""
 
     def stop(self, mode: str = "fast", seconds: float = 30.0) -> None:
-        """Stop cleanly (`smart`, `fast` or `immediate`); after `seconds`, kill. A frozen server is killed.
+        """Shut down in `smart`, `fast` or `immediate` mode, and kill the server after `seconds`.
 
-        Raises ValueError for an unknown mode.
+        A frozen server is killed at once. Raises ValueError for an unknown mode.
         """
 
     def kill(self) -> None:
-        """End every process of the server at once, frozen or not; returns when all are gone."""
+        """Kill all of the server's processes, frozen or not, and wait until they have exited."""
 
     def freeze(self) -> None:
-        """Halt every process, like a machine that hangs; connections stay open."""
+        """Suspend all of the server's processes to simulate a hung machine. Connections stay open."""
 
     def thaw(self) -> None:
-        """Let a frozen server continue."""
+        """Resume a frozen server."""
 
     def reload(self) -> None:
-        """Have the server read its configuration files again."""
+        """Make the server reload its configuration files."""
 
-    def memory(self) -> int:
-        """Bytes of memory that the server's processes take (their proportional share)."""
+    def memory_bytes(self) -> int:
+        """Return the proportional set size (PSS) of the server's processes."""
 
     def cpu_seconds(self) -> float:
-        """Seconds of CPU that the server's processes have used since it started, including ended ones."""
+        """Return the CPU time that the server's processes have used since it started, including exited ones."""
 
-    def trace(self) -> object:
-        """A value that differs after a write or while a client is connected, without a query. None if there is none."""
+    def activity_marker(self) -> object:
+        """Return a value that changes after a write or while a client is connected, without running a query.
 
-    def limit(self, cpus: float, memory: int) -> bool:
-        """Limit the server to so many CPUs and bytes of memory from now on; False if that is impossible."""
+        Returns None if the runtime can't provide one.
+        """
+
+    def set_resource_limits(self, cpus: float, memory: int) -> bool:
+        """Limit the server to `cpus` CPUs and `memory` bytes. Return False if the runtime can't do that."""
 
 
 @dataclass(frozen=True, slots=True)
-class ProgramSpec:
-    """A PostgreSQL tool that runs until it is ended, such as a receiver of log."""
+class BackgroundToolSpec:
+    """A PostgreSQL tool that runs until it is killed, such as `pg_receivewal`."""
 
-    place: str
-    """The machine that it stands for; lower-case letters, digits and hyphens. Programs of one place share a
-    container."""
+    zone: str
+    """The simulated location, in lower-case letters, digits and hyphens. Tools of one zone share a container."""
     root: Path
-    """The cluster's folder. The program may read and write below it, and nowhere else."""
+    """The cluster's folder. The tool may read and write below it, and nowhere else."""
     folder: Path
-    """Its own folder, below `root`, which it gets with `-D`, and by which it is recognized."""
+    """The tool's folder below `root`. It is passed with `-D`, and identifies the process."""
     command: tuple[str, ...]
     """The tool's bare name and its arguments, without `-D`."""
 
     @property
-    def log(self) -> Path:
+    def log_file(self) -> Path:
         return self.folder.with_name(self.folder.name + ".log")
 
 
-class Program(Protocol):
-    """A program that was launched, or found running.
+class BackgroundTool(Protocol):
+    """A handle to the process of a background tool.
 
-    Any method may raise RuntimeUnavailableError if programs run in containers and the engine has stopped.
+    In the container runtime, any method may raise RuntimeUnavailableError if the container engine has stopped.
     """
 
     @property
     def folder(self) -> Path: ...
 
-    def running(self) -> bool:
-        """Whether the program is alive; a frozen one is."""
+    def is_running(self) -> bool:
+        """Whether the process is alive. A frozen process counts as running."""
 
     def kill(self) -> None:
-        """End the program at once, frozen or not; returns when it is gone."""
+        """Kill the process, frozen or not, and wait until it has exited."""
 
     def freeze(self) -> None:
-        """Halt the program, like a machine that hangs; connections stay open."""
+        """Suspend the process to simulate a hung machine. Connections stay open."""
 
     def thaw(self) -> None:
-        """Let a frozen program continue."""
+        """Resume a frozen process."""
 
-    def memory(self) -> int:
-        """Bytes of memory that the program takes (its proportional share); 0 if that can't be measured."""
+    def memory_bytes(self) -> int:
+        """Return the proportional set size (PSS) of the process, or 0 if it can't be measured."""
 
 
 class Runtime(Protocol):
-    """A way of running PostgreSQL servers on this machine."""
+    """Runs PostgreSQL servers and tools on this machine, and manages their files."""
 
     @property
     def name(self) -> str:
         """`embedded` or `containers`."""
 
     def version(self) -> str:
-        """PostgreSQL's version as `17.10`. Raises RuntimeUnavailableError."""
+        """Return PostgreSQL's version, such as `17.10`. Raises RuntimeUnavailableError."""
 
-    def of_version(self, version: str) -> Runtime:
-        """The same kind of runtime for another version of PostgreSQL: that one, or a later minor version.
-
-        Raises RuntimeUnavailableError.
-        """
-
-    def earlier_programs(self, version: str) -> str:
-        """The folder in which a tool finds an earlier version's programs, which `pg_upgrade` needs.
+    def for_version(self, version: str) -> Runtime:
+        """Return a runtime of the same kind for PostgreSQL `version`, or for a later minor version.
 
         Raises RuntimeUnavailableError.
         """
 
-    def build(self) -> str:
-        """Identifies the build of that version: another one may have other libraries and extensions."""
+    def old_bindir(self, version: str) -> str:
+        """Return the `bin` folder of an earlier version, for `pg_upgrade`. Raises RuntimeUnavailableError."""
+
+    def build_id(self) -> str:
+        """Return an identifier of the build. Builds of one version may differ in libraries and extensions."""
 
     def make_folder(self, folder: Path) -> None:
-        """Make `folder` and its missing parents, owned by the servers' user, mode 0700.
+        """Create `folder` and its missing parents, owned by the server user, with mode 0700.
 
-        A missing parent below a folder of another user stays this process's own, mode 0755.
+        A missing parent inside another user's folder is owned by this process's user instead, with mode 0755.
         """
 
     def write(self, path: Path, text: str, *, flush: bool = False) -> None:
-        """Replace a file by rename, owned by the servers' user: readers see the old text or the new one.
+        """Replace a file atomically with one that the server user owns. With `flush`, also fsync it."""
 
-        `flush`: whether it is on the disk on return.
-        """
-
-    def flush(self, folder: Path, *, below: bool = True) -> None:
-        """Return when all of a folder is on the disk; without `below`, only the names of its entries."""
+    def flush(self, folder: Path, *, recursive: bool = True) -> None:
+        """Fsync a folder and everything in it. Without `recursive`, fsync only the directory entries."""
 
     def copy_tree(self, source: Path, target: Path) -> None:
-        """Copy a folder of server files with owners and modes; with reflinks if the file system has them.
+        """Copy a folder of server files with owners and modes, using reflinks if the file system has them.
 
-        `target` must not exist; it is removed if the copy fails. Raises ToolError.
+        `target` must not exist, and is removed if the copy fails. Raises ToolError.
         """
 
     def remove_tree(self, folder: Path) -> None:
         """Remove a folder of server files, if it exists."""
 
-    def tool(
+    def run_tool(
         self,
         root: Path,
         *command: str,
         env: Mapping[str, str] | None = None,
         seconds: float = 120.0,
-        text: str = "",
+        stdin: str = "",
     ) -> str:
-        """Run a PostgreSQL tool (`command[0]` is its bare name) that may touch files below `root`.
+        """Run a PostgreSQL tool that may access files below `root`, and return its standard output.
 
-        `text` is its standard input. It runs as the servers' user, without the learner's `PG*` variables, in the
-        network of `peer_address`.
-        Returns its standard output. Raises ToolError, also when it is ended after `seconds`.
+        `command[0]` is the tool's bare name. The tool runs as the server user, without the learner's `PG*` variables,
+        in the network of `peer_address`. Raises ToolError if it fails, or is killed after `seconds`.
         """
 
     def start(self, spec: ServerSpec, seconds: float = 60.0) -> Server:
-        """Start a server and return once it accepts connections (a standby: once it is consistent).
+        """Start a server, and wait until it accepts connections. For a standby, wait until it is consistent.
 
-        If a server runs on this data directory already, it is returned; one of the other runtime is stopped
-        cleanly first. Raises ServerStartError.
+        If a server already runs on the data directory, return it. If that server belongs to the other runtime, shut
+        it down cleanly first. Raises ServerStartError.
         """
 
     def find(self, spec: ServerSpec) -> Server | None:
-        """The running server of this spec, even if an earlier region started it, or None.
+        """Return the server that runs on the spec's data directory, even if an earlier region started it.
 
-        It is recognized by its data directory; its spec has the port on which it really listens.
+        The spec of the result has the port that the server actually listens on.
         """
 
-    def end(self, spec: ServerSpec) -> None:
-        """End all processes on the spec's data directory at once; returns when they are gone.
+    def kill_server(self, spec: ServerSpec) -> None:
+        """Kill all processes on the spec's data directory, and wait until they have exited."""
 
-        This includes backends that outlive a killed main process, and could still acknowledge a commit.
+    def find_orphans(self, below: Path, known_names: Collection[str]) -> list[Server]:
+        """Return the running servers with files below `below` whose names aren't in `known_names`.
+
+        Also kill the tools that a dead region left running there.
         """
 
-    def strays(self, below: Path, known: Collection[str]) -> list[Server]:
-        """Running servers with files below `below` whose names are not in `known`.
+    def start_background_tool(self, spec: BackgroundToolSpec) -> BackgroundTool:
+        """Start a tool that outlives this process, without waiting for it. Its errors appear in its log.
 
-        Ends tools that a dead region left running below `below`.
+        No other tool may be running on its folder. Raises ToolError.
         """
 
-    def launch(self, spec: ProgramSpec) -> Program:
-        """Start a program and return at once, whether it works or not: its log tells.
+    def find_background_tools(self, below: Path) -> dict[Path, BackgroundTool]:
+        """Return the running background tools below `below` by folder, including those of a dead region."""
 
-        It outlives this process. No program may be running on its folder. Raises ToolError.
-        """
+    def kill_background_tools(self, below: Path) -> None:
+        """Kill all background tools below `below`, and remove their containers."""
 
-    def programs(self, below: Path) -> dict[Path, Program]:
-        """The running programs with folders below `below`, by folder, including those of a dead region."""
-
-    def end_programs(self, below: Path) -> None:
-        """End every program with a folder below `below`, and remove their containers."""
-
-    def own_address(self) -> str:
-        """The host under which servers and tools reach this process, if it listens there."""
+    def region_host(self) -> str:
+        """Return the host at which servers and tools can reach this process, if it listens there."""
 
     def close(self) -> None:
-        """Release the runtime's own resources; servers and programs keep running."""
+        """Release the runtime's resources. Servers and background tools keep running."""

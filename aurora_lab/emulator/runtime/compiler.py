@@ -1,4 +1,4 @@
-"""The pinned C compiler: zig, from PyPI. It brings the C library's headers for Linux and macOS."""
+"""Downloads the pinned C compiler, zig, from PyPI. It includes the libc headers for Linux and macOS."""
 
 from __future__ import annotations
 
@@ -6,18 +6,18 @@ import subprocess
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from aurora_lab.emulator.runtime import building
+from aurora_lab.emulator.runtime import installer
 
-PACKAGE = "ziglang==0.17.1"
+ZIG_PACKAGE = "ziglang==0.17.1"
 Zig = Callable[[Sequence[str], Path], None]
 """Runs `zig` with arguments in a working directory. Raises CalledProcessError."""
 
 
-def fetch_zig(folder: Path) -> Zig:
-    """Install it below an existing folder, which also gets its cache. Raises RuntimeUnavailableError."""
-    building.fetch(PACKAGE, folder / "compiler")
+def download_zig(folder: Path) -> Zig:
+    """Install zig and its cache below an existing folder. Raises RuntimeUnavailableError."""
+    installer.download_package(ZIG_PACKAGE, folder / "compiler")
     cache = str(folder / "cache")
-    # Nothing else is inherited: CPATH, for one, would add headers.
+    # No other variable is inherited. CPATH, for example, would add headers.
     environment = {"ZIG_GLOBAL_CACHE_DIR": cache, "ZIG_LOCAL_CACHE_DIR": cache}
 
     def zig(arguments: Sequence[str], cwd: Path) -> None:

@@ -1,12 +1,11 @@
-"""Installs packages from conda-forge: a program of its own, because it alone needs conda's library py-rattler.
+"""Installs packages from conda-forge. It is a standalone script, because only it needs py-rattler.
 
     python -I conda_forge.py LIBRARY CACHE FOLDER FINAL PACKAGE ...
 
-LIBRARY is the folder with py-rattler. The packages are installed into FOLDER, which is later renamed to FINAL:
-that path is written into them. There, PostgreSQL finds its time zones.
+LIBRARY is the folder with py-rattler. The packages are installed into FOLDER, which is later renamed to FINAL. FINAL
+is written into the packages as their prefix, and PostgreSQL finds its time zones there.
 
-Who gets conda's packages from another server, or by a proxy, has set that up for pixi, in $CONDA_CHANNEL_ALIAS or in
-$HTTPS_PROXY; all are followed here.
+Mirrors and proxies are taken from pixi's configuration, $CONDA_CHANNEL_ALIAS and $HTTPS_PROXY.
 """
 
 from __future__ import annotations
@@ -15,57 +14,57 @@ import os
 import sys
 from pathlib import Path
 
-BUILT_FOR = 255
-"""The length of the path for which conda's packages are compiled.
+PREFIX_LENGTH = 255
+"""The length of the placeholder prefix that conda's packages are compiled with.
 
-Only with a path of this length does PostgreSQL work in copies of its folder, too: it compares the path with its
-own place, by a length that the compiler has computed. Slashes at the end fill it up.
+A copy of PostgreSQL's folder works only with a prefix of this length, because PostgreSQL compares the prefix with its
+own location using a length computed at compile time. The prefix is padded with slashes.
 """
 
 
-def lead_by_proxies(http: str | None, https: str | None, without: list[str]) -> None:
-    """Use the proxies of pixi's configuration, unless the environment has others: the library only reads that."""
+def export_proxy_settings(http: str | None, https: str | None, no_proxy: list[str]) -> None:
+    """Export pixi's proxies unless the environment sets its own. py-rattler reads only the environment."""
     names = ("http_proxy", "https_proxy", "all_proxy")
     if not any(os.environ.get(name) or os.environ.get(name.upper()) for name in names):
-        known = {"http_proxy": http, "https_proxy": https, "no_proxy": ",".join(without)}
-        os.environ.update({name: value for name, value in known.items() if value})
+        settings = {"http_proxy": http, "https_proxy": https, "no_proxy": ",".join(no_proxy)}
+        os.environ.update({name: value for name, value in settings.items() if value})
 
 
-async def install(cache: Path, folder: str, final: str, packages: list[str]) -> None:
+async def install_packages(cache: Path, folder: str, final_prefix: str, packages: list[str]) -> None:
     import rattler  # noqa: PLC0415 - found in LIBRARY
 
     config = rattler.Config.load_from_default_locations("pixi")
-    lead_by_proxies(config.proxy_http, config.proxy_https, config.proxy_non_proxy_hosts)
+    export_proxy_settings(config.proxy_http, config.proxy_https, config.proxy_non_proxy_hosts)
     alias = os.environ.get("CONDA_CHANNEL_ALIAS")
-    builds = await rattler.solve(
+    records = await rattler.solve(
         [rattler.Channel("conda-forge", rattler.ChannelConfig(alias) if alias else None)],
         packages,
         gateway=rattler.Gateway.from_config(config, cache_dir=cache / "index"),
         virtual_packages=rattler.VirtualPackage.detect(),
     )
     await rattler.install(
-        builds,
+        records,
         folder,
-        alternative_target_prefix=final.ljust(BUILT_FOR, "/"),
+        alternative_target_prefix=final_prefix.ljust(PREFIX_LENGTH, "/"),
         cache_dir=cache / "packages",
         show_progress=False,
         config=config,
     )
 
 
-def main(library: str, cache: str, folder: str, final: str, *packages: str) -> None:
-    import asyncio  # noqa: PLC0415 - each `aurora-lab` command loads this file for its constant
+def main(library: str, cache: str, folder: str, final_prefix: str, *packages: str) -> None:
+    import asyncio  # noqa: PLC0415 - every `aurora-lab` command imports this module
 
     sys.path.insert(0, library)
-    said = ""
+    message = ""
     try:
-        asyncio.run(install(Path(cache), folder, final, list(packages)))
+        asyncio.run(install_packages(Path(cache), folder, final_prefix, list(packages)))
     except Exception as error:
-        said = str(error) or repr(error)
-    sys.stderr.write(said)
+        message = str(error) or repr(error)
+    sys.stderr.write(message)
     sys.stderr.flush()
-    # Without Python's own ending, which crashes now and then, because the library's threads still run.
-    os._exit(1 if said else 0)
+    # Skip interpreter shutdown, which sometimes crashes because py-rattler's threads are still running.
+    os._exit(1 if message else 0)
 
 
 if __name__ == "__main__":

@@ -1,18 +1,18 @@
-"""Which of the user's settings reach the processes that the lab starts.
+"""Decides which of the user's settings reach the processes that the lab starts.
 
     process                                     gets                                       built by
-    the region, the checker, the grader, and    no client settings and no dotfiles         `internal`, `isolated`
-    commands that call a region of their own
+    the region, the checker, the grader, and    no client settings and no dotfiles         `internal_environment`,
+    commands that call a private region                                                    `isolated_environment`
     a kernel, and psql, mysql and aws in it     the region, and every client's defaults    `Audience.NOTEBOOK`
     a connected shell                           the region, and the user's preferences     `Audience.SHELL`
     the user's program, in a drill or a test    the region, and all its other settings     `Audience.PROGRAM`
     a credential helper for a real account      the environment from before the lab        `user_environment`
 
-`emulator/client/environment.py` adds the region's address for an audience, and has `user_environment`. Database servers
-inherit nothing at all (`embedded.py`).
+`emulator/client/environment.py` adds the region's address for an audience, and defines `user_environment`. Database
+servers inherit nothing (`embedded.py`).
 
 The lists follow the documentation of libpq, psql, MySQL's clients, the AWS SDKs and CLI, Python, IPython and Jupyter.
-A test fails if libpq or botocore reads a variable that none of them names.
+A test fails if libpq or botocore reads a variable that isn't listed.
 """
 
 from __future__ import annotations
@@ -23,15 +23,6 @@ from collections.abc import Iterator, Mapping, MutableMapping
 from contextlib import contextmanager
 from enum import Enum, auto
 from pathlib import Path
-
-
-class Audience(Enum):
-    """Whom an environment that points to the region is for."""
-
-    NOTEBOOK = auto()
-    SHELL = auto()
-    PROGRAM = auto()
-
 
 AWS_REDIRECTS = (
     "AWS_PROFILE",
@@ -55,9 +46,9 @@ AWS_REDIRECTS = (
     "AWS_AUTH_SCHEME_PREFERENCE",
     "AWS_SIGV4A_SIGNING_REGION_SET",
 )
-"""They select other credentials, another endpoint or another signature. Nobody gets them."""
+"""Variables that select other credentials, another endpoint or another signature. Always dropped."""
 AWS_REDIRECT_PREFIXES = ("AWS_ENDPOINT_URL_", "AWS_BEARER_TOKEN_")
-"""The same for a single service."""
+"""Like AWS_REDIRECTS, for a single service."""
 DATABASE_REDIRECTS = (
     "PGHOST",
     "PGSERVICE",
@@ -79,9 +70,9 @@ DATABASE_REDIRECTS = (
     "MYSQL_TCP_PORT",
     "MYSQL_UNIX_PORT",
 )
-"""They name another server or user, or demand what the region doesn't offer. Nobody gets them."""
+"""Variables that name another server or user, or require what the region doesn't offer. Always dropped."""
 SESSION_OPTIONS = ("PGOPTIONS", "PGTARGETSESSIONATTRS", "PGLOADBALANCEHOSTS")
-"""They were meant for another database, unless they are a program's: then they are part of what is tested."""
+"""Dropped because they were meant for another database. A program under test keeps them as part of the test."""
 PREFERENCES = (
     # libpq and psql
     "PGAPPNAME",
@@ -124,11 +115,11 @@ PREFERENCES = (
     "AWS_REQUEST_MIN_COMPRESSION_SIZE_BYTES",
     "AWS_DISABLE_REQUEST_COMPRESSION",
     "BOTOCORE_EXPERIMENTAL__PLUGINS",
-    # Files that the shell of `!` and `%%bash` would run first, and that could set all of the above again.
+    # Startup files for the shell of `!` and `%%bash`, which could set all of the above again.
     "BASH_ENV",
     "ENV",
 )
-"""They change what a command prints or how long it tries. Shells and programs keep them; lessons need the defaults."""
+"""Variables that change output or timeouts. Shells and programs keep them, but lessons need the defaults."""
 PYTHON_OPTIONS = (
     "PYTHONASYNCIODEBUG",
     "PYTHONBREAKPOINT",
@@ -143,25 +134,33 @@ PYTHON_OPTIONS = (
     "PYTHONWARNDEFAULTENCODING",
     "PYTHONWARNINGS",
 )
-"""They change how Python behaves. Those that say where its packages and bytecode are stay: the lab may need them."""
+"""Variables that change Python's behavior. Paths to packages and bytecode are kept, as the lab may need them."""
 CLIENT_PREFIXES = ("AWS_", "BOTO", "PG", "PSQL", "MYSQL_", "LIBMYSQL_")
 JUPYTER_PREFIXES = ("JUPYTER_", "JUPYTERLAB_", "JPY_", "IPYTHON", "MPLBACKEND")
 """Another Jupyter's variables could move our files, let others in, or hide plots."""
 LOCALE_PREFIXES = ("LC_", "LANGUAGE")
 UTF8_LOCALE = "en_US.UTF-8" if sys.platform == "darwin" else "C.UTF-8"
-PROXIES = ("http_proxy", "HTTP_PROXY", "https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY")
+PROXY_VARIABLES = ("http_proxy", "HTTP_PROXY", "https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY")
 LOOPBACK_HOSTS = ("127.0.0.1", "localhost")
 
 MISSING_FILE = f"{os.devnull}/none"
-"""A path that can't exist. libpq would warn that the null device itself is no plain file."""
-NO_DOTFILES = "AURORA_LAB_NO_DOTFILES"
-"""Set in kernels. MySQL's clients have no variable that turns their option files off, so their launcher reads this."""
-PYTHON = (sys.executable, "-P")
-"""Starts the lab's own Python code. With `-P`, no file in the working folder can take the place of a module."""
+"""A path that can't exist. With the null device itself, libpq would warn that it isn't a plain file."""
+NO_DOTFILES_VARIABLE = "AURORA_LAB_NO_DOTFILES"
+"""Set in kernels, and read by the launcher of MySQL's clients, which have no variable to skip option files."""
+PYTHON_COMMAND = (sys.executable, "-P")
+"""Runs the lab's Python code. With `-P`, no file in the working folder can shadow a module."""
 
 
-def is_dropped(name: str, audience: Audience) -> bool:
-    """Whether the user's value of a variable is kept from an audience."""
+class Audience(Enum):
+    """The kind of process that gets an environment pointing to the region."""
+
+    NOTEBOOK = auto()
+    SHELL = auto()
+    PROGRAM = auto()
+
+
+def is_variable_dropped(name: str, audience: Audience) -> bool:
+    """Whether the user's value of a variable is withheld from an audience."""
     if is_aws_redirect(name) or name in DATABASE_REDIRECTS:
         return True
     if audience is Audience.PROGRAM:
@@ -177,35 +176,41 @@ def is_preference(name: str) -> bool:
     return name in PREFERENCES or name in PYTHON_OPTIONS or name.startswith(LOCALE_PREFIXES)
 
 
-def notebook_settings(environ: Mapping[str, str]) -> dict[str, str]:
-    """What makes a lesson's commands behave the same on every machine."""
+def notebook_variables(environ: Mapping[str, str]) -> dict[str, str]:
+    """Return the variables that make a lesson's commands behave the same on every machine."""
     # zsh reads ~/.zshenv even for one command, and fish and tcsh have another syntax.
     shell = next(filter(os.path.exists, ("/bin/bash", "/usr/bin/bash")), "/bin/sh")
     return {
-        **_without_dotfiles(environ),
+        **_dotfile_overrides(environ),
         "LANG": UTF8_LOCALE,
         "SHELL": shell,
         # `mysql -h "$WRITER"` with an empty variable would connect to the user's own server.
         "MYSQL_UNIX_PORT": MISSING_FILE,
-        NO_DOTFILES: "1",
+        NO_DOTFILES_VARIABLE: "1",
     }
 
 
-def for_jupyter(environ: Mapping[str, str]) -> dict[str, str]:
-    """`environ` for a Jupyter server or a kernel that the lab starts: this part can't be changed once it runs."""
+def jupyter_environment(environ: Mapping[str, str]) -> dict[str, str]:
+    """Return the environment for a Jupyter server or kernel, with the settings that are fixed at startup."""
     dropped = (*JUPYTER_PREFIXES, *LOCALE_PREFIXES)
-    kept = {name: value for name, value in _for_python(environ).items() if not name.startswith(dropped)}
-    return {**kept, "LANG": UTF8_LOCALE}
+    variables = {
+        name: value
+        for name, value in _without_python_options(environ).items()
+        if not name.startswith(dropped)
+    }
+    return {**variables, "LANG": UTF8_LOCALE}
 
 
-def internal(environ: Mapping[str, str]) -> dict[str, str]:
-    """`environ` for one of the lab's own processes, which names address and credentials in each call."""
-    kept = {
-        name: value for name, value in _for_python(environ).items() if not name.startswith(CLIENT_PREFIXES)
+def internal_environment(environ: Mapping[str, str]) -> dict[str, str]:
+    """Return the environment for an internal process, which passes address and credentials in each call."""
+    variables = {
+        name: value
+        for name, value in _without_python_options(environ).items()
+        if not name.startswith(CLIENT_PREFIXES)
     }
     return {
-        **kept,
-        **_without_dotfiles(environ),
+        **variables,
+        **_dotfile_overrides(environ),
         **no_proxy_for_loopback(environ),
         "AWS_CONFIG_FILE": MISSING_FILE,
         "AWS_SHARED_CREDENTIALS_FILE": MISSING_FILE,
@@ -214,49 +219,51 @@ def internal(environ: Mapping[str, str]) -> dict[str, str]:
 
 
 @contextmanager
-def isolated() -> Iterator[None]:
-    """Make this process an internal one for a while: libpq and botocore read the environment at each connection."""
-    with using(internal(os.environ)):
+def isolated_environment() -> Iterator[None]:
+    """Use the internal environment during the block. libpq and botocore read it at each connection."""
+    with use_environment(internal_environment(os.environ)):
         yield
 
 
 @contextmanager
-def using(environment: Mapping[str, str]) -> Iterator[None]:
-    """Replace this process's environment for a while."""
-    before = dict(os.environ)
-    replace(os.environ, environment)
+def use_environment(environment: Mapping[str, str]) -> Iterator[None]:
+    """Replace this process's environment during the block."""
+    saved = dict(os.environ)
+    replace_environment(os.environ, environment)
     try:
         yield
     finally:
-        replace(os.environ, before)
+        replace_environment(os.environ, saved)
 
 
-def replace(environ: MutableMapping[str, str], environment: Mapping[str, str]) -> None:
-    """Make `environ` equal to `environment`, without a moment in which other threads find it empty."""
+def replace_environment(environ: MutableMapping[str, str], environment: Mapping[str, str]) -> None:
+    """Make `environ` equal to `environment` in place, so that other threads never see it empty."""
     for name in set(environ) - set(environment):
         del environ[name]
     environ.update(environment)
 
 
 def no_proxy_for_loopback(environ: Mapping[str, str]) -> dict[str, str]:
-    """Exempts the region's address from the machine's proxy, which can't reach the region."""
-    if not any(environ.get(name) for name in PROXIES):
+    """Return the variables that exempt loopback from the machine's proxy, which can't reach the region."""
+    if not any(environ.get(name) for name in PROXY_VARIABLES):
         return {}
-    before = (host.strip() for host in (environ.get("no_proxy") or environ.get("NO_PROXY", "")).split(","))
-    hosts = ",".join(dict.fromkeys([*filter(None, before), *LOOPBACK_HOSTS]))
+    exempt_hosts = (
+        host.strip() for host in (environ.get("no_proxy") or environ.get("NO_PROXY", "")).split(",")
+    )
+    hosts = ",".join(dict.fromkeys([*filter(None, exempt_hosts), *LOOPBACK_HOSTS]))
     return {"NO_PROXY": hosts, "no_proxy": hosts}
 
 
-def _for_python(environ: Mapping[str, str]) -> dict[str, str]:
-    kept = {name: value for name, value in environ.items() if name not in PYTHON_OPTIONS}
+def _without_python_options(environ: Mapping[str, str]) -> dict[str, str]:
+    variables = {name: value for name, value in environ.items() if name not in PYTHON_OPTIONS}
     # `PYTHONPATH=$PYTHONPATH:…` leaves an empty entry, which means the working folder, also with `-P`.
     folders = [
-        folder for folder in kept.pop("PYTHONPATH", "").split(os.pathsep) if Path(folder).is_absolute()
+        folder for folder in variables.pop("PYTHONPATH", "").split(os.pathsep) if Path(folder).is_absolute()
     ]
-    return {**kept, "PYTHONPATH": os.pathsep.join(folders)} if folders else kept
+    return {**variables, "PYTHONPATH": os.pathsep.join(folders)} if folders else variables
 
 
-def _without_dotfiles(environ: Mapping[str, str]) -> dict[str, str]:
+def _dotfile_overrides(environ: Mapping[str, str]) -> dict[str, str]:
     settings = {
         "PSQLRC": MISSING_FILE,
         "PSQL_HISTORY": os.devnull,
@@ -264,9 +271,9 @@ def _without_dotfiles(environ: Mapping[str, str]) -> dict[str, str]:
         "PGPASSFILE": MISSING_FILE,
         "MYSQL_TEST_LOGIN_FILE": MISSING_FILE,  # ~/.mylogin.cnf, which is read even with --no-defaults
     }
-    # Only where they are needed, since asyncpg reads these, too, and fails if the file is missing.
+    # Set these only if the dotfile exists, because asyncpg reads them too and fails on a missing file.
     libpq_folder = Path(environ.get("HOME", MISSING_FILE), ".postgresql")
     for name, file in (("PGSSLCRL", "root.crl"), ("PGSSLCERT", "postgresql.crt")):
-        if os.path.exists(libpq_folder / file):  # noqa: PTH110 - pathlib raises for a folder that is closed
+        if os.path.exists(libpq_folder / file):  # noqa: PTH110 - pathlib raises for an inaccessible folder
             settings[name] = MISSING_FILE
     return settings

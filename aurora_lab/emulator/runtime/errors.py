@@ -4,4 +4,4 @@ from aurora_lab.emulator.runtime.base import ServerStartError
 
 
 class PermanentStartError(ServerStartError):
-    """A server has refused its options or its data. A resource that is being created fails at once."""
+    """A server rejected its options or its data. A resource that is being created fails without a retry."""

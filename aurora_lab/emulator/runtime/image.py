@@ -1,7 +1,7 @@
-"""The image that servers run from: made in seconds from this machine's own files, or with a Dockerfile.
+"""Builds the container image for servers from local files in seconds, or uses one built by the Dockerfile.
 
-So no image registry is needed. The image has the PostgreSQL binaries, the few programs that a server calls (a
-shell, `cp`) and all their libraries. Nothing is ever pulled.
+The image has the PostgreSQL binaries, the few programs that a server calls (a shell, `cp`), and their libraries.
+Nothing is ever pulled, so no registry is needed.
 """
 
 from __future__ import annotations
@@ -19,94 +19,98 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.emulator.runtime import engine, locales
+from aurora_lab.emulator.runtime import container_engine, locales
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from aurora_lab.emulator.runtime.binaries import Binaries, find_binaries, fingerprint, version_in
-from aurora_lab.emulator.runtime.later import tarfile
-from aurora_lab.emulator.runtime.versions import binaries_of
+from aurora_lab.emulator.runtime.binaries import (
+    Binaries,
+    find_binaries,
+    parse_version_output,
+    tree_fingerprint,
+)
+from aurora_lab.emulator.runtime.lazy_imports import tarfile
+from aurora_lab.emulator.runtime.versions import ensure_binaries
 
 REPOSITORY = "aurora-lab/postgres"
-MAJOR = 17
+DEFAULT_MAJOR = 17
 VERSION_LABEL = "aurora-lab.postgresql"
 BUILD_LABEL = "aurora-lab.build"
-PREFIX = "opt/postgresql"
-PROGRAMS = (
+INSTALL_PREFIX = "opt/postgresql"
+UTILITIES = (
     *("sh", "env", "id", "test", "true", "false", "sleep", "timeout", "date"),
     *("cat", "cp", "mv", "rm", "ls", "mkdir", "df", "du", "gzip"),
     *("grep", "head", "sed", "tail", "tr"),
 )
-"""A shell, the programs of archive and restore commands, and those with which a learner looks around."""
-_PATH = f"/{PREFIX}/bin:/usr/local/bin:/usr/bin:/bin"
-_LIBRARY = re.compile(r"(?:=>\s+)?(/\S+)\s+\(0x")
-_TEXTS = {
+"""A shell, the programs for archive and restore commands, and some with which a learner can explore."""
+_PATH = f"/{INSTALL_PREFIX}/bin:/usr/local/bin:/usr/bin:/bin"
+_LDD_LINE = re.compile(r"(?:=>\s+)?(/\S+)\s+\(0x")
+_GENERATED_FILES = {
     "etc/passwd": "root:x:0:0:root:/:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/sh\n",
     "etc/group": "root:x:0:\nnobody:x:65534:\n",
     "etc/nsswitch.conf": "passwd: files\ngroup: files\nhosts: files dns\n",
-    f"{PREFIX}/bin/locale": locales.LISTING,
+    f"{INSTALL_PREFIX}/bin/locale": locales.LOCALE_SCRIPT,
 }
 
 
 @dataclass(frozen=True, slots=True)
 class NodeImage:
     identifier: str
-    """The ID, `sha256:…`, because an image with an ID is never pulled."""
+    """The image ID (`sha256:…`). An image that is referenced by ID is never pulled."""
     name: str
     version: str
-    """PostgreSQL's version, as `17.10`."""
-    made: bool = False
-    """Whether it was just made."""
-    earlier: tuple[str, ...] = ()
-    """Earlier major versions whose programs the image also has, because an upgrade needs them."""
+    """PostgreSQL's version, such as `17.10`."""
+    newly_built: bool = False
+    older_majors: tuple[str, ...] = ()
+    """The older major versions whose binaries the image also has, for upgrades."""
 
 
-def image_name(major: int = MAJOR) -> str:
+def image_name(major: int = DEFAULT_MAJOR) -> str:
     return f"{REPOSITORY}:{major}"
 
 
 def find_image(client: Any, name: str) -> NodeImage | None:
-    """The image of that name, if the engine has it. Raises RuntimeUnavailableError."""
-    image = _get(client, name)
-    return image and NodeImage(image.id, name, _version(client, image))
+    """Return the named image if the engine has it. Raises RuntimeUnavailableError."""
+    image = _get_docker_image(client, name)
+    return image and NodeImage(image.id, name, _read_postgres_version(client, image))
 
 
-def _get(client: Any, name: str) -> Any:
-    with engine.answering():
+def _get_docker_image(client: Any, name: str) -> Any:
+    with container_engine.translate_errors():
         try:
             return client.images.get(name)
-        except engine.NotFoundError:
+        except container_engine.NotFoundError:
             return None
 
 
-def _version(client: Any, image: Any) -> str:
-    """The version in the image's label or, if it was built in another way, of its server."""
-    if labelled := (image.labels or {}).get(VERSION_LABEL):
-        return str(labelled)
-    with engine.answering():
+def _read_postgres_version(client: Any, image: Any) -> str:
+    """Return the version from the image's label, or by running its server if it has no label."""
+    if label := (image.labels or {}).get(VERSION_LABEL):
+        return str(label)
+    with container_engine.translate_errors():
         try:
-            said = client.containers.run(
+            output = client.containers.run(
                 image.id, ["postgres", "--version"], entrypoint=[], remove=True, network_mode="none"
             ).decode()
-        except engine.ContainerError as error:
-            said = str(error)
-    version = version_in(said)
+        except container_engine.ContainerError as error:
+            output = str(error)
+    version = parse_version_output(output)
     if version is None:
         raise RuntimeUnavailableError(
-            f"The image {image.tags or image.id} has no PostgreSQL that runs: {said.strip()}"
+            f"The image {image.tags or image.id} has no PostgreSQL that runs: {output.strip()}"
         )
     return version
 
 
 def ensure_image(client: Any, binaries: Binaries | None = None) -> NodeImage:
-    """The node image, made from `binaries` (2 to 4 s) if it is missing or was made from others.
+    """Return the node image, and build it (2 to 4 s) if it is missing or has other binaries.
 
-    An image that was built with the Dockerfile is used as it is. Raises RuntimeUnavailableError with advice
-    if the image is missing and can't be made here.
+    An image that was built with the Dockerfile is used as it is. Raises RuntimeUnavailableError with advice if the
+    image is missing and can't be built here.
     """
-    name = image_name(binaries.major if binaries else MAJOR)
-    image = _get(client, name)
-    native = engine.is_native(client) and shutil.which("ldd") is not None
+    name = image_name(binaries.major if binaries else DEFAULT_MAJOR)
+    image = _get_docker_image(client, name)
+    native = container_engine.matches_local_platform(client) and shutil.which("ldd") is not None
     if image and (not native or BUILD_LABEL not in (image.labels or {})):
-        return NodeImage(image.id, name, _version(client, image))
+        return NodeImage(image.id, name, _read_postgres_version(client, image))
     if not native:
         raise RuntimeUnavailableError(
             f"The image {name} is missing, and this machine's files cannot make one. "
@@ -114,105 +118,109 @@ def ensure_image(client: Any, binaries: Binaries | None = None) -> NodeImage:
         )
     binaries = binaries or find_binaries()
     name = image_name(binaries.major)
-    return _made(client, name, binaries)
+    return _build_if_outdated(client, name, binaries)
 
 
-def ensure_other(client: Any, version: str) -> NodeImage:
-    """The image of a version that the lab doesn't come with, made as by `ensure_image`.
+def ensure_image_for_version(client: Any, version: str) -> NodeImage:
+    """Like `ensure_image`, for a version other than the default.
 
-    It also has the lab's own PostgreSQL, if that is an earlier version. Raises RuntimeUnavailableError.
+    The image also gets the default version's binaries if they are older. Raises RuntimeUnavailableError.
     """
-    if not (engine.is_native(client) and shutil.which("ldd")):
+    if not (container_engine.matches_local_platform(client) and shutil.which("ldd")):
         name = image_name(int(version.partition(".")[0]))
-        image = _get(client, name)
+        image = _get_docker_image(client, name)
         if image is None:
             raise RuntimeUnavailableError(
                 f"The image {name} is missing, and this machine's files cannot make one. Build it with "
                 f"`docker build -t {name} --build-arg MAJOR={name.partition(':')[2]} docker/postgres`."
             )
-        return NodeImage(image.id, name, _version(client, image))
-    binaries, own = binaries_of(version), find_binaries()
-    earlier = own if own.major < binaries.major else None
-    return _made(client, f"{REPOSITORY}:{binaries.version}", binaries, earlier)
+        return NodeImage(image.id, name, _read_postgres_version(client, image))
+    binaries, default = ensure_binaries(version), find_binaries()
+    older = default if default.major < binaries.major else None
+    return _build_if_outdated(client, f"{REPOSITORY}:{binaries.version}", binaries, older)
 
 
-def _made(client: Any, name: str, binaries: Binaries, earlier: Binaries | None = None) -> NodeImage:
-    """The image of these binaries, made now unless the engine has it."""
-    image, build = _get(client, name), _build(binaries, earlier)
-    made = image is None or image.labels.get(BUILD_LABEL) != build
-    if made:
-        _make(client, binaries, name, build, earlier)
-        image = _get(client, name)
+def _build_if_outdated(
+    client: Any, name: str, binaries: Binaries, older: Binaries | None = None
+) -> NodeImage:
+    """Return the image for these binaries, and build it unless the engine has a current one."""
+    image, digest = _get_docker_image(client, name), _content_digest(binaries, older)
+    outdated = image is None or image.labels.get(BUILD_LABEL) != digest
+    if outdated:
+        _build_image(client, binaries, name, digest, older)
+        image = _get_docker_image(client, name)
     if image is None:
         raise RuntimeUnavailableError(
-            f"The engine took the image {name} and does not have it. {engine.ADVICE}"
+            f"The engine accepted the image {name}, but can't find it now. {container_engine.ADVICE}"
         )
-    return NodeImage(image.id, name, binaries.version, made, (str(earlier.major),) if earlier else ())
+    return NodeImage(image.id, name, binaries.version, outdated, (str(older.major),) if older else ())
 
 
-def earlier_programs(version: str) -> str:
-    """The folder in an image with an earlier version's programs."""
-    return f"/{PREFIX}-{version.partition('.')[0]}/bin"
+def old_bindir(version: str) -> str:
+    """Return the folder inside the image that has an older version's binaries."""
+    return f"/{INSTALL_PREFIX}-{version.partition('.')[0]}/bin"
 
 
-def _build(binaries: Binaries, earlier: Binaries | None = None) -> str:
-    """Identifies an image's content: when that changes, the image is made again."""
-    trees = [fingerprint(each.folder.parent) for each in (binaries, earlier) if each is not None]
-    contents = " ".join((*trees, *PROGRAMS, *_TEXTS.values()))
+def _content_digest(binaries: Binaries, older: Binaries | None = None) -> str:
+    """Return a digest of an image's content. The image is rebuilt when it changes."""
+    trees = [tree_fingerprint(build.folder.parent) for build in (binaries, older) if build is not None]
+    contents = " ".join((*trees, *UTILITIES, *_GENERATED_FILES.values()))
     return hashlib.sha256(contents.encode()).hexdigest()[:12]
 
 
-def _make(client: Any, binaries: Binaries, name: str, build: str, earlier: Binaries | None = None) -> None:
+def _build_image(
+    client: Any, binaries: Binaries, name: str, digest: str, older: Binaries | None = None
+) -> None:
     repository, _, tag = name.partition(":")
     changes = [
         f"ENV PATH={_PATH}",
         "ENV LC_ALL=C",
         f"LABEL {VERSION_LABEL}={binaries.version}",
-        f"LABEL {BUILD_LABEL}={build}",
+        f"LABEL {BUILD_LABEL}={digest}",
         'CMD ["postgres", "--version"]',
     ]
     if binaries.environment:
-        changes.append(f"ENV LD_LIBRARY_PATH=/{PREFIX}/lib")
+        changes.append(f"ENV LD_LIBRARY_PATH=/{INSTALL_PREFIX}/lib")
     with tempfile.NamedTemporaryFile(suffix=".tar") as file:
         try:
             with tarfile.open(fileobj=file, mode="w") as archive:
-                _pack(archive, binaries)
-                if earlier is not None:
-                    inside = earlier_programs(earlier.version).strip("/").removesuffix("/bin")
-                    archive.add(earlier.folder.parent, inside, filter=_plain)
-                for zones in {_zones(each) for each in (binaries, earlier) if each is not None}:
-                    if zones.is_dir():
-                        archive.add(zones, str(zones).lstrip("/"), filter=_zone)
+                _write_root_filesystem(archive, binaries)
+                if older is not None:
+                    image_path = old_bindir(older.version).strip("/").removesuffix("/bin")
+                    archive.add(older.folder.parent, image_path, filter=_normalize_permissions)
+                for zoneinfo in {_zoneinfo_folder(build) for build in (binaries, older) if build is not None}:
+                    if zoneinfo.is_dir():
+                        archive.add(zoneinfo, str(zoneinfo).lstrip("/"), filter=_filter_zoneinfo)
             file.flush()
         except OSError as error:
             raise RuntimeUnavailableError(f"The image {name} could not be packed ({error}).") from error
-        with engine.answering():
+        with container_engine.translate_errors():
             try:
                 client.api.import_image(src=file.name, repository=repository, tag=tag, changes=changes)
-            except engine.RefusedError as error:
+            except container_engine.APIError as error:
                 raise RuntimeUnavailableError(
-                    f"The engine refused the image {name}: {engine.reason(error)}."
+                    f"The engine refused the image {name}: {container_engine.api_error_message(error)}."
                 ) from error
 
 
-def _pack(archive: tarfile.TarFile, binaries: Binaries) -> None:
-    """Put PostgreSQL, the programs, all their libraries and accounts into the archive."""
+def _write_root_filesystem(archive: tarfile.TarFile, binaries: Binaries) -> None:
+    """Add PostgreSQL, the utilities, their libraries and the user accounts to the archive."""
     tree = binaries.folder.parent
-    archive.add(tree, PREFIX, filter=_plain)
+    archive.add(tree, INSTALL_PREFIX, filter=_normalize_permissions)
     programs = {
-        f"usr/bin/{name}": Path(found).resolve() for name in PROGRAMS if (found := shutil.which(name))
+        f"usr/bin/{name}": Path(location).resolve() for name in UTILITIES if (location := shutil.which(name))
     }
-    for inside, program in programs.items():
-        archive.add(program, inside, filter=_plain)
+    for image_path, program in programs.items():
+        archive.add(program, image_path, filter=_normalize_permissions)
     objects = [*binaries.folder.iterdir(), *(tree / "lib").rglob("*.so*"), *programs.values()]
-    for library in _libraries(objects, tree, binaries):
-        # A library beside a wheel's package wouldn't be found under its original path.
-        system = library.parts[1].startswith("lib") or library.parts[1:3] in {
+    for library in _find_shared_libraries(objects, tree, binaries):
+        # A library that is bundled with a wheel wouldn't be found under its original path.
+        is_system_library = library.parts[1].startswith("lib") or library.parts[1:3] in {
             ("usr", "lib"),
             ("usr", "lib64"),
         }
-        inside = str(library).lstrip("/") if system else f"{PREFIX}/lib/{library.name}"
-        archive.add(library.resolve(), inside, filter=_plain)
+        image_path = str(library).lstrip("/") if is_system_library else f"{INSTALL_PREFIX}/lib/{library.name}"
+        archive.add(library.resolve(), image_path, filter=_normalize_permissions)
     link = tarfile.TarInfo("bin")
     link.type, link.linkname = tarfile.SYMTYPE, "usr/bin"
     archive.addfile(link)
@@ -220,57 +228,57 @@ def _pack(archive: tarfile.TarFile, binaries: Binaries) -> None:
         entry = tarfile.TarInfo(folder)
         entry.type, entry.mode = tarfile.DIRTYPE, mode
         archive.addfile(entry)
-    for path, text in _TEXTS.items():
+    for path, text in _GENERATED_FILES.items():
         entry = tarfile.TarInfo(path)
         entry.size, entry.mode = len(text), 0o755 if text.startswith("#!") else 0o644
         archive.addfile(entry, io.BytesIO(text.encode()))
     with tempfile.TemporaryDirectory() as folder:
-        locales.unpack(Path(folder))
-        archive.add(folder, "usr/lib/locale", filter=_plain)
+        locales.unpack_bundled_locale(Path(folder))
+        archive.add(folder, "usr/lib/locale", filter=_normalize_permissions)
 
 
-def _zones(binaries: Binaries) -> Path:
-    """The folder of time zones whose path is in these programs."""
-    said = ""
-    with suppress(OSError):  # Debian's has no pg_config, and the system's time zones
+def _zoneinfo_folder(binaries: Binaries) -> Path:
+    """Return the time zone folder that the binaries were configured with."""
+    output = ""
+    with suppress(OSError):  # Debian's build has no pg_config, and uses the system's time zones
         command = [str(binaries.folder / "pg_config"), "--configure"]
-        said = subprocess.run(command, capture_output=True, text=True, check=False).stdout
-    found = re.search(r"--with-system-tzdata=([^']+)'", said)
-    return Path(found[1] if found else "/usr/share/zoneinfo")
+        output = subprocess.run(command, capture_output=True, text=True, check=False).stdout
+    match = re.search(r"--with-system-tzdata=([^']+)'", output)
+    return Path(match[1] if match else "/usr/share/zoneinfo")
 
 
-def _libraries(objects: Iterable[Path], tree: Path, binaries: Binaries) -> list[Path]:
-    """The system libraries that these programs and libraries need, including the loader."""
+def _find_shared_libraries(objects: Iterable[Path], tree: Path, binaries: Binaries) -> list[Path]:
+    """Return the system libraries that `objects` need, including the dynamic loader."""
     files = [str(path) for path in objects if path.is_file() and not path.is_symlink()]
-    done = subprocess.run(
+    result = subprocess.run(
         ["ldd", *files],
         env={"PATH": "/usr/bin:/bin", "LC_ALL": "C", **binaries.environment},
         capture_output=True,
         text=True,
         check=False,  # it also returns 1 if one of the files is a script
     )
-    found = {Path(match[1]) for match in map(_LIBRARY.search, done.stdout.splitlines()) if match}
-    return sorted(path for path in found if not path.is_relative_to(tree) and path.exists())
+    libraries = {Path(match[1]) for match in map(_LDD_LINE.search, result.stdout.splitlines()) if match}
+    return sorted(path for path in libraries if not path.is_relative_to(tree) and path.exists())
 
 
-def _plain(entry: tarfile.TarInfo) -> tarfile.TarInfo:
-    """Make a file root's, and readable by everyone."""
+def _normalize_permissions(entry: tarfile.TarInfo) -> tarfile.TarInfo:
+    """Make an entry root-owned and world-readable."""
     entry.uid = entry.gid = 0
     entry.uname = entry.gname = "root"
     entry.mode = (entry.mode & ~0o022) | (0o555 if entry.isdir() or entry.mode & 0o100 else 0o444)
     return entry
 
 
-def _zone(entry: tarfile.TarInfo) -> tarfile.TarInfo | None:
+def _filter_zoneinfo(entry: tarfile.TarInfo) -> tarfile.TarInfo | None:
     if re.search(r"zoneinfo/(posix|right)(/|$)", entry.name):
         return None
-    return _plain(entry)
+    return _normalize_permissions(entry)
 
 
 def main() -> int:
-    """Make the image and print one line about it; used to prepare machines for tests."""
+    """Build the image and print a summary line. This prepares machines for tests."""
     try:
-        client = engine.connect()
+        client = container_engine.connect()
         try:
             image = ensure_image(client)
         finally:
@@ -278,7 +286,7 @@ def main() -> int:
     except RuntimeUnavailableError as error:
         sys.stdout.write(f"{error}\n")
         return 1
-    verb = "made" if image.made else "has"
+    verb = "made" if image.newly_built else "has"
     sys.stdout.write(f"{verb} the image {image.name} with PostgreSQL {image.version}\n")
     return 0
 

@@ -8,16 +8,16 @@ import socket
 from collections.abc import Collection
 
 SERVER_PORTS = range(20000, 32000)
-"""Below the range from which operating systems assign ports."""
-_chance = random.SystemRandom()
+"""Below the ephemeral port range of operating systems."""
+_random = random.SystemRandom()
 """Unaffected by `random.seed`: with equal seeds, several processes would try the same ports."""
 
 
-class NoPortError(OSError):
-    """No port is free. The message says which ones were tried."""
+class NoFreePortError(OSError):
+    """No port is free. The message names the range that was tried."""
 
 
-def is_free(host: str, port: int) -> bool:
+def is_port_free(host: str, port: int) -> bool:
     """Whether a listener could be opened on `host`:`port` now."""
     with socket.socket() as probe, contextlib.suppress(OSError):
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -27,12 +27,12 @@ def is_free(host: str, port: int) -> bool:
     return False
 
 
-def free_server_port(taken: Collection[int] = ()) -> int:
-    """A port of this machine for one PostgreSQL server. Raises NoPortError."""
-    for port in _chance.sample(SERVER_PORTS, k=min(500, len(SERVER_PORTS))):
-        if port not in taken and is_free("127.0.0.1", port):
+def find_free_port(taken: Collection[int] = ()) -> int:
+    """Return a free loopback port for a database server. Raises NoFreePortError."""
+    for port in _random.sample(SERVER_PORTS, k=min(500, len(SERVER_PORTS))):
+        if port not in taken and is_port_free("127.0.0.1", port):
             return port
-    raise NoPortError(
+    raise NoFreePortError(
         f"No free port from {SERVER_PORTS.start} to {SERVER_PORTS.stop - 1} on 127.0.0.1: "
         "stop a region that you no longer need (`aurora-lab stop`)."
     )

@@ -1,12 +1,13 @@
-"""PostGIS from conda-forge, which is fetched when a database first needs it, into a folder of its own.
+"""Downloads PostGIS from conda-forge into a separate folder when a database first needs it.
 
-    session    runs CREATE EXTENSION, or a function of PostGIS, and `rdsutils` finds no folder: it makes the file
-               WANTED in its data directory, and waits
-    region     sees the file, fetches PostGIS, writes its answer into the file, and removes it
-    session    goes on with the folder, or fails with the answer
+- A session runs CREATE EXTENSION or a PostGIS function. If `rdsutils` finds no PostGIS folder, it creates
+  REQUEST_FILE in the data directory and waits.
+- The region sees the file, downloads PostGIS, writes its response into the file, and removes it.
+- The session continues, or fails with the error in the response.
 
-The server can't fetch it itself: root's servers run as `nobody`. And since any session may ask, nothing has to remember
-which clusters have PostGIS: a reader, a clone, or a cluster on a machine with an empty cache asks when it needs it.
+The server can't do the download, because root's servers run as `nobody`. Since any session can send a request,
+nothing tracks which clusters use PostGIS. A reader, a clone, or a cluster on a machine with an empty cache requests
+it on demand.
 """
 
 from __future__ import annotations
@@ -21,26 +22,27 @@ from pathlib import Path
 
 from filelock import FileLock
 
-from aurora_lab.emulator.runtime import building, owned
+from aurora_lab.emulator.runtime import installer, ownership, package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from aurora_lab.emulator.runtime.bell import Bell
+from aurora_lab.emulator.runtime.folder_watcher import FolderWatcher
 
 VERSIONS = {17: "3.6.0", 18: "3.6.3"}
-"""conda-forge's last PostGIS for each major version of PostgreSQL."""
+"""The latest PostGIS on conda-forge for each major version of PostgreSQL."""
 EXTENSIONS = (
     *("address_standardizer", "address_standardizer_data_us"),
     *("postgis", "postgis_raster", "postgis_tiger_geocoder", "postgis_topology"),
 )
-WANTED = "pg_stat_tmp/postgis_wanted"
-WITHHELD = "AURORA_LAB_NO_POSTGIS"
-"""Set for a region that runs other people's notebooks. PostGIS's scripts run as a superuser, on tables that the master
-user may own, and nobody has shown that this leads nowhere."""
-_KEPT = (
+REQUEST_FILE = "pg_stat_tmp/postgis_wanted"
+DISABLE_VARIABLE = "AURORA_LAB_NO_POSTGIS"
+"""Set for a region that runs other people's notebooks. PostGIS's scripts run as a superuser on tables that the master
+user may own, and privilege escalation hasn't been ruled out.
+"""
+_REQUIRED_FILES = (
     *("lib/lib*.so*", "lib/postgis*.so", "lib/address_standardizer*.so", "share/gdal/*", "share/proj/*"),
     *("share/extension/postgis*", "share/extension/address_standardizer*"),
-    "share/extension/fuzzystrmatch*",  # CASCADE looks for it beside the geocoder
+    "share/extension/fuzzystrmatch*",  # CASCADE expects it next to the geocoder
 )
-_HANDED_OVER = """
+_TRANSFER_OWNERSHIP_SQL = """
 DO $rds$
 DECLARE
     member record;
@@ -59,172 +61,181 @@ BEGIN
     END LOOP;
 END
 $rds$;"""
-"""In AWS's guide, a member of `rds_superuser` gives two extensions' schemas and tables to another role."""
-_RIGHTS = {
+"""In AWS's guide, a member of `rds_superuser` transfers two extensions' schemas and tables to another role."""
+_GRANTS = {
     "postgis": "GRANT SELECT, INSERT, UPDATE, DELETE ON spatial_ref_sys TO rds_superuser WITH GRANT OPTION;",
-    "postgis_tiger_geocoder": f"{_HANDED_OVER} ALTER SCHEMA tiger_data OWNER TO rds_superuser;",
-    "postgis_topology": _HANDED_OVER,
+    "postgis_tiger_geocoder": f"{_TRANSFER_OWNERSHIP_SQL} ALTER SCHEMA tiger_data OWNER TO rds_superuser;",
+    "postgis_topology": _TRANSFER_OWNERSHIP_SQL,
 }
-"""What is appended to the scripts that create extensions."""
+"""SQL that is appended to each extension's install script."""
 
 
-class NotFetchedError(RuntimeUnavailableError):
-    """PostGIS can't be had. The message is one sentence; `detail` has the words of whatever has failed."""
+class PostgisUnavailableError(RuntimeUnavailableError):
+    """PostGIS can't be provided. The message is one sentence, and `detail` has the underlying error."""
 
     def __init__(self, sentence: str, detail: object) -> None:
         super().__init__(sentence)
         self.detail = " ".join(str(detail).split())
 
 
-def environment() -> dict[str, str]:
-    """What a server needs to find PostGIS. It adds its major version to the path."""
+def server_environment() -> dict[str, str]:
+    """Return the variables with which a server finds PostGIS. The server appends its major version to the path."""
     return {
         "AURORA_LAB_POSTGIS": f"{os.devnull}/postgis"
-        if WITHHELD in os.environ
-        else _stem(building.own_folder()),
-        # None are on by default, and others than these can be made to read the server's files.
+        if DISABLE_VARIABLE in os.environ
+        else _path_prefix(package_cache.cache_folder()),
+        # No driver is enabled by default, and other drivers can be made to read the server's files.
         "POSTGIS_GDAL_ENABLED_DRIVERS": "GTiff PNG JPEG",
     }
 
 
-def _stem(folder: Path) -> str:
-    """PROJ finds its data only in the place for which it was installed, so the name depends on that."""
-    digest = hashlib.sha256(os.fsencode(f"{folder} {VERSIONS} {_KEPT} {_RIGHTS}")).hexdigest()
+def _path_prefix(folder: Path) -> str:
+    """Return a path that depends on `folder`, because PROJ finds its data only where it was installed."""
+    digest = hashlib.sha256(os.fsencode(f"{folder} {VERSIONS} {_REQUIRED_FILES} {_GRANTS}")).hexdigest()
     return str(folder / "packages" / f"postgis-{digest[:6]}")
 
 
-def announce(tree: Path, major: int) -> None:
-    """Let `pg_available_extensions` of the PostgreSQL in `tree` show PostGIS: programs look there first."""
+def write_placeholder_controls(tree: Path, major: int) -> None:
+    """List PostGIS in `pg_available_extensions` of the PostgreSQL in `tree`, which programs check first."""
     text = f"comment = 'A part of PostGIS, fetched at its first use'\ndefault_version = '{VERSIONS[major]}'\n"
-    for neighbour in list(tree.rglob("plpgsql.control")):
+    for sibling in list(tree.rglob("plpgsql.control")):
         for name in EXTENSIONS:
-            control = neighbour.with_name(f"{name}.control")
+            control = sibling.with_name(f"{name}.control")
             control.write_text(text, encoding="utf-8")
             control.chmod(0o644)
 
 
-def provide(major: int) -> Path:
-    """PostGIS's folder for a major version of PostgreSQL, fetched now if needed. Raises NotFetchedError."""
-    if WITHHELD in os.environ:
-        raise NotFetchedError("a region that grades a notebook has no PostGIS", "No exercise needs it.")
-    target, roots = (Path(f"{_stem(folder)}-{major}") for folder in (building.own_folder(), building.SHARED))
+def ensure_postgis(major: int) -> Path:
+    """Return the PostGIS folder for a major version, downloading it if needed. Raises PostgisUnavailableError."""
+    if DISABLE_VARIABLE in os.environ:
+        raise PostgisUnavailableError(
+            "a region that grades a notebook has no PostGIS", "No exercise needs it."
+        )
+    target, shared = (
+        Path(f"{_path_prefix(folder)}-{major}")
+        for folder in (package_cache.cache_folder(), package_cache.SHARED_CACHE)
+    )
     try:
-        building.make_place(target)
-        with FileLock(target.with_name(f".{target.name}.lock")):  # another region may be fetching it
+        package_cache.create_parent_folders(target)
+        with FileLock(target.with_name(f".{target.name}.lock")):  # another region may be downloading it
             if not target.is_dir():
-                target.unlink(missing_ok=True)  # a link to root's, which is gone
-                if os.access(roots, os.R_OK | os.X_OK):
-                    target.symlink_to(roots)
+                target.unlink(missing_ok=True)  # a dangling link into root's cache
+                if os.access(shared, os.R_OK | os.X_OK):
+                    target.symlink_to(shared)
                 else:
-                    _fetch(major, target)
+                    _download(major, target)
     except OSError as error:
-        why = f"PostGIS could not be put into {target.parent} ({error.strerror}): mend that, and try again"
-        raise NotFetchedError(why, error) from error
+        message = f"PostGIS could not be put into {target.parent} ({error.strerror}): fix that, and try again"
+        raise PostgisUnavailableError(message, error) from error
     return target
 
 
-def _fetch(major: int, target: Path) -> None:
-    building.remove_unfinished(target)
-    making = owned.unfinished(target)
-    making.mkdir()
+def _download(major: int, target: Path) -> None:
+    package_cache.remove_stale_staging(target)
+    staging = ownership.staging_path(target)
+    staging.mkdir()
     try:
-        _install(major, making, target)
-        whole, kept = making / "tree", making / "kept"
-        for file in [path for pattern in _KEPT for path in whole.glob(pattern)]:
-            place = kept / file.relative_to(whole)
-            place.parent.mkdir(parents=True, exist_ok=True)
-            file.rename(place)
-        _offer(kept / "share" / "extension", VERSIONS[major])
-        building.share_libraries(kept, target.parent)
-        building.open_to_all(kept)
-        kept.rename(target)
+        _install_packages(major, staging, target)
+        full_tree, pruned_tree = staging / "tree", staging / "kept"
+        for file in [path for pattern in _REQUIRED_FILES for path in full_tree.glob(pattern)]:
+            destination = pruned_tree / file.relative_to(full_tree)
+            destination.parent.mkdir(parents=True, exist_ok=True)
+            file.rename(destination)
+        _mark_extensions_trusted(pruned_tree / "share" / "extension", VERSIONS[major])
+        package_cache.deduplicate_libraries(pruned_tree, target.parent)
+        package_cache.make_world_readable(pruned_tree)
+        pruned_tree.rename(target)
     finally:
-        shutil.rmtree(making, ignore_errors=True)
+        shutil.rmtree(staging, ignore_errors=True)
 
 
-def _install(major: int, making: Path, target: Path) -> None:
-    missing = (
+def _install_packages(major: int, staging: Path, target: Path) -> None:
+    no_build_message = (
         f"conda-forge has no PostGIS for PostgreSQL {major} on this system: use another version or system"
     )
     if major not in VERSIONS:
-        raise NotFetchedError(missing, f"There is one for {' and '.join(map(str, VERSIONS))}.")
-    # Left to itself, the solver may take an SQLite of 2020, whose library then replaces the one that GDAL needs.
-    wanted = (f"postgis =={VERSIONS[major]}", f"postgresql {major}.*", "sqlite >=3.45")
+        raise PostgisUnavailableError(
+            no_build_message, f"There is one for {' and '.join(map(str, VERSIONS))}."
+        )
+    # Without a constraint, the solver may pick an SQLite from 2020, whose library replaces the one that GDAL needs.
+    packages = (f"postgis =={VERSIONS[major]}", f"postgresql {major}.*", "sqlite >=3.45")
     try:
-        building.install(wanted, making, target)
+        package_cache.install_conda_packages(packages, staging, target)
     except RuntimeUnavailableError as error:
-        failed = (
+        message = (
             f"PostGIS for PostgreSQL {major} is not on this machine yet, and could not be fetched from conda-forge, "
             "which needs the network once: connect to it, and try again"
         )
-        if not building.has_installer():
-            failed = "PostGIS is not on this machine yet, and fetching it needs uv or pip: install uv, and try again"
+        if not installer.has_installer():
+            message = "PostGIS is not on this machine yet, and fetching it needs uv or pip: install uv, and try again"
         if "No space left" in str(error):
-            failed = f"the disk of {target.parent} has no room for PostGIS: free 1 GB, and try again"
-        raise NotFetchedError(missing if "Cannot solve" in str(error) else failed, error) from error
+            message = f"the disk of {target.parent} has no room for PostGIS: free 1 GB, and try again"
+        raise PostgisUnavailableError(
+            no_build_message if "Cannot solve" in str(error) else message, error
+        ) from error
 
 
-def _offer(folder: Path, version: str) -> None:
-    """Let others than superusers create the extensions; `rdsutils` lets only members of `rds_superuser` try."""
+def _mark_extensions_trusted(folder: Path, version: str) -> None:
+    """Let non-superusers create the extensions. `rdsutils` restricts that to members of `rds_superuser`."""
     additions = {f"{name}.control": "superuser = true\ntrusted = true" for name in EXTENSIONS}
-    additions |= {f"{name}--{version}.sql": rights for name, rights in _RIGHTS.items()}
+    additions |= {f"{name}--{version}.sql": grants for name, grants in _GRANTS.items()}
     for name, text in additions.items():
         with (folder / name).open("a", encoding="utf-8") as file:
             file.write(f"\n{text}\n")
 
 
-class Requests:
-    """Answers the servers of this process that ask for PostGIS, by a thread that ends with the last of them."""
+class PostgisRequestHandler:
+    """Handles PostGIS requests from this process's servers, in a thread that exits when no server is left."""
 
     def __init__(self) -> None:
-        self._guard = threading.Lock()
+        self._lock = threading.Lock()
         self._servers: dict[Path, Callable[[], bool]] = {}
         self._thread: threading.Thread | None = None
-        self._bell = Bell()
+        self._watcher = FolderWatcher()
 
-    def watch(self, data: Path, running: Callable[[], bool]) -> None:
-        """Answer the server on a data directory for as long as it is `running`."""
-        with self._guard:
-            self._servers[data] = running
-            self._bell.listen_to((data / WANTED).parent)
+    def watch(self, data: Path, is_running: Callable[[], bool]) -> None:
+        """Handle requests from the server on `data` for as long as `is_running` returns true."""
+        with self._lock:
+            self._servers[data] = is_running
+            self._watcher.add_folder((data / REQUEST_FILE).parent)
             if self._thread is None or not self._thread.is_alive():
                 self._thread = threading.Thread(target=self._run, name="postgis", daemon=True)
                 self._thread.start()
 
     def _run(self) -> None:
         while True:
-            self._bell.wait()
-            with self._guard:
+            self._watcher.wait()
+            with self._lock:
                 servers = dict(self._servers)
                 if not servers:
                     self._thread = None
                     return
-            for data, running in servers.items():
-                if os.path.lexists(data / WANTED):
+            for data, is_running in servers.items():
+                if os.path.lexists(data / REQUEST_FILE):
                     with suppress(OSError, ValueError):  # the server's files are being removed
-                        _answer(data)
+                        _handle_request(data)
                 elif not os.path.lexists(data / "postmaster.pid"):
-                    self._forget(data, running)
+                    self._unwatch_if_stopped(data, is_running)
 
-    def _forget(self, data: Path, running: Callable[[], bool]) -> None:
-        with self._guard:
-            if self._servers[data] is running and not running():
+    def _unwatch_if_stopped(self, data: Path, is_running: Callable[[], bool]) -> None:
+        with self._lock:
+            if self._servers[data] is is_running and not is_running():
                 del self._servers[data]
 
 
-def _answer(data: Path) -> None:
+def _handle_request(data: Path) -> None:
     try:
-        provide(int((data / "PG_VERSION").read_text(encoding="ascii")))
-        answer = "here"
-    except NotFetchedError as error:
-        answer = f"{error}\n{error.detail}"
-    # Root writes here into a folder of the servers' user.
-    file = os.open(data / WANTED, os.O_WRONLY | os.O_NOFOLLOW | os.O_NONBLOCK)
+        ensure_postgis(int((data / "PG_VERSION").read_text(encoding="ascii")))
+        response = "here"
+    except PostgisUnavailableError as error:
+        response = f"{error}\n{error.detail}"
+    # Root may be writing into a folder of the server user, so don't follow links.
+    file = os.open(data / REQUEST_FILE, os.O_WRONLY | os.O_NOFOLLOW | os.O_NONBLOCK)
     try:
-        os.write(file, answer.encode("ascii", "replace"))
+        os.write(file, response.encode("ascii", "replace"))
     finally:
         os.close(file)
-        (data / WANTED).unlink()
+        (data / REQUEST_FILE).unlink()
 
 
-REQUESTS = Requests()
+REQUEST_HANDLER = PostgisRequestHandler()

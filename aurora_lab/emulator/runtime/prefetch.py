@@ -1,8 +1,8 @@
-"""Downloads everything that a region would fetch on first use: for an image, or a room without a network.
+"""Downloads everything that a region would download on first use, to prepare an image or offline use.
 
     python -m aurora_lab.emulator.runtime.prefetch
 
-What root has fetched is used by every user of the machine.
+Root's downloads are shared with all users of the machine.
 """
 
 from __future__ import annotations
@@ -14,26 +14,35 @@ from functools import partial
 from aurora_lab.emulator.runtime import postgis, versions
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.mysql import binaries as mysql
-from aurora_lab.emulator.runtime.mysql.versions import SERVERS
+from aurora_lab.emulator.runtime.mysql.versions import MYSQL_VERSIONS
 
 
-def downloads() -> dict[str, Callable[[], object]]:
-    """By name, a function that fetches it if it isn't here yet."""
+def download_tasks() -> dict[str, Callable[[], object]]:
+    """Map the name of each download to a function that fetches it if it is missing."""
     return {
-        **{f"PostgreSQL {version}": partial(versions.binaries_of, version) for version in versions.OFFERED},
-        **{f"MySQL {server}": partial(mysql.binaries_of, version) for version, server in SERVERS.items()},
-        **{f"PostGIS for PostgreSQL {major}": partial(postgis.provide, major) for major in postgis.VERSIONS},
+        **{
+            f"PostgreSQL {version}": partial(versions.ensure_binaries, version)
+            for version in versions.OFFERED_VERSIONS
+        },
+        **{
+            f"MySQL {server}": partial(mysql.ensure_mysql_binaries, version)
+            for version, server in MYSQL_VERSIONS.items()
+        },
+        **{
+            f"PostGIS for PostgreSQL {major}": partial(postgis.ensure_postgis, major)
+            for major in postgis.VERSIONS
+        },
     }
 
 
 def main() -> int:
-    """Returns 1 if anything is missing; the rest is still fetched."""
+    """Try every download, and return 1 if any failed."""
     status = 0
-    for name, fetch in downloads().items():
+    for name, fetch in download_tasks().items():
         try:
             fetch()
         except RuntimeUnavailableError as error:
-            detail = f" ({error.detail})" if isinstance(error, postgis.NotFetchedError) else ""
+            detail = f" ({error.detail})" if isinstance(error, postgis.PostgisUnavailableError) else ""
             sys.stderr.write(f"{name} is missing: {error}{detail}\n")
             status = 1
         else:

@@ -1,4 +1,4 @@
-"""Checks whether a PostgreSQL server or a container engine answers, in its own protocol."""
+"""Probes whether a PostgreSQL server or a container engine responds, using its wire protocol."""
 
 from __future__ import annotations
 
@@ -9,44 +9,44 @@ from aurora_lab.emulator.runtime import processes
 from aurora_lab.emulator.runtime.base import ServerSpec
 
 _PROTOCOL_3 = 196608
-_STARTUP = b"user\0postgres\0database\0postgres\0application_name\0aurora-lab-probe\0\0"
+_STARTUP_PARAMETERS = b"user\0postgres\0database\0postgres\0application_name\0aurora-lab-probe\0\0"
 _CANNOT_CONNECT_NOW = "57P03"
-"""Starting up, shutting down or in recovery: the only refusal that ends by itself."""
+"""The server is starting up, shutting down or in recovery. This is the only transient refusal."""
 
 
-def accepts(host: str, port: int, seconds: float = 1.0) -> bool:
-    """Whether the server answers a connection with anything but "not now".
+def accepts_connections(host: str, port: int, seconds: float = 1.0) -> bool:
+    """Whether the server responds to a startup packet with anything but `cannot_connect_now`.
 
-    A request for a password means yes, and so does any other refusal. The connection is then dropped.
+    A password request counts as accepting, and so does any other error. The connection is then dropped.
     """
-    packet = struct.pack("!ii", len(_STARTUP) + 8, _PROTOCOL_3) + _STARTUP
+    packet = struct.pack("!ii", len(_STARTUP_PARAMETERS) + 8, _PROTOCOL_3) + _STARTUP_PARAMETERS
     try:
         with socket.create_connection((host, port), timeout=seconds) as connection:
             connection.settimeout(seconds)
             connection.sendall(packet)
-            kind, body = _message(connection)
+            kind, body = _read_message(connection)
     except (OSError, EOFError):
         return False
     if kind == b"E":
-        return sql_state(body) != _CANNOT_CONNECT_NOW
+        return parse_sqlstate(body) != _CANNOT_CONNECT_NOW
     return kind == b"R"
 
 
-def ready(spec: ServerSpec, pid: int | None = None) -> bool:
-    """Whether a server has started. `pid`: of its main process, if that is visible.
+def is_server_ready(spec: ServerSpec, pid: int | None = None) -> bool:
+    """Whether a server has finished starting. Pass the `pid` of its main process if that is visible.
 
-    The pid file is checked before the server, because reading it costs the server nothing.
+    The pid file is checked first, because reading it puts no load on the server.
     """
-    found = processes.read_pid_file(spec.data)
-    if found is None or found.status != "ready" or pid not in (None, found.pid):
+    pid_file = processes.read_pid_file(spec.data)
+    if pid_file is None or pid_file.status != "ready" or pid not in (None, pid_file.pid):
         return False
-    return accepts("127.0.0.1", spec.port)
+    return accepts_connections("127.0.0.1", spec.port)
 
 
-def greet_engine(path: str, seconds: float) -> None:
-    """Ping the container engine behind a Unix socket, without its client, in a millisecond.
+def ping_container_engine(path: str, seconds: float) -> None:
+    """Ping the container engine at a Unix socket. This takes a millisecond and needs no Docker client.
 
-    Raises OSError if it doesn't answer, or is something else.
+    Raises OSError if nothing responds, or if the response isn't HTTP.
     """
     with socket.socket(socket.AF_UNIX) as connection:
         connection.settimeout(seconds)
@@ -56,24 +56,24 @@ def greet_engine(path: str, seconds: float) -> None:
             raise ConnectionError("it is not a container engine")
 
 
-def sql_state(body: bytes) -> str:
-    """The SQLSTATE in the body of an ErrorResponse."""
-    for part in body.split(b"\0"):
-        if part.startswith(b"C"):
-            return part[1:].decode("ascii", "replace")
+def parse_sqlstate(body: bytes) -> str:
+    """Return the SQLSTATE in the body of an ErrorResponse."""
+    for field in body.split(b"\0"):
+        if field.startswith(b"C"):
+            return field[1:].decode("ascii", "replace")
     return ""
 
 
-def _message(connection: socket.socket) -> tuple[bytes, bytes]:
-    head = _exactly(connection, 5)
-    return head[:1], _exactly(connection, max(0, struct.unpack("!i", head[1:])[0] - 4))
+def _read_message(connection: socket.socket) -> tuple[bytes, bytes]:
+    header = _read_exactly(connection, 5)
+    return header[:1], _read_exactly(connection, max(0, struct.unpack("!i", header[1:])[0] - 4))
 
 
-def _exactly(connection: socket.socket, size: int) -> bytes:
+def _read_exactly(connection: socket.socket, size: int) -> bytes:
     received = b""
     while len(received) < size:
-        more = connection.recv(size - len(received))
-        if not more:
+        chunk = connection.recv(size - len(received))
+        if not chunk:
             raise EOFError
-        received += more
+        received += chunk
     return received

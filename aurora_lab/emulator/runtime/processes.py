@@ -1,8 +1,8 @@
-"""Finds, waits for, signals and ends the processes of a PostgreSQL server.
+"""Finds, waits for, signals and kills server processes, and identifies processes and boots.
 
-A server is identified by its data directory, not by a process id: its main process has `-D DATA` on its
-command line, and its id in `DATA/postmaster.pid`. Both outlive the region that started it, and a later
-process with the same id can't be mistaken for it.
+A server is identified by its data directory. Its main process has `-D DATA` on the command line, and its id in
+`DATA/postmaster.pid`. Both outlive the region that started the server, and a later process that reuses the id can't
+be mistaken for it.
 """
 
 from __future__ import annotations
@@ -12,7 +12,6 @@ import ctypes
 import functools
 import itertools
 import os
-import re
 import select
 import signal
 import subprocess
@@ -25,16 +24,18 @@ from weakref import WeakKeyDictionary
 
 import psutil
 
-from aurora_lab.emulator.runtime.base import Program, ProgramSpec, ServerSpec
-from aurora_lab.emulator.runtime.patience import wait_until
+from aurora_lab.emulator.runtime.base import ServerSpec
+from aurora_lab.emulator.runtime.timeouts import wait_until
 
 PROC = Path("/proc")
-_ENDED = {psutil.STATUS_ZOMBIE, psutil.STATUS_DEAD}
-"""The states of a process that has ended and is not reaped yet."""
+_EXITED_STATES = {psutil.STATUS_ZOMBIE, psutil.STATUS_DEAD}
+"""The states of a process that has exited but isn't reaped yet."""
 CommandLine = tuple[int, list[str]]
-"""A process id, and the process's program and arguments."""
-_SETTLE_SECONDS = 5.0
-"""The longest wait for processes after SIGKILL; the kernel needs milliseconds."""
+"""A process id, and that process's command line."""
+_SIGNAL_WAIT_SECONDS = 5.0
+"""The longest wait for SIGKILL or SIGSTOP to take effect. The kernel normally needs milliseconds."""
+
+LINUX_BOOT_ID_FILE = Path("/proc/sys/kernel/random/boot_id")
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,50 +46,50 @@ class PidFile:
     port: int
     status: str
     """`starting`, `ready`, `standby` (up, but not consistent yet), `stopping`, or empty."""
-    segment: int | None = None
-    """The identifier of its System V shared memory."""
+    shmem_id: int | None = None
+    """The id of the server's System V shared memory segment."""
 
 
 def read_pid_file(data: Path) -> PidFile | None:
-    """Read `postmaster.pid`; None if it is missing or half written."""
+    """Parse `postmaster.pid`. Return None if it is missing or partly written."""
     try:
         lines = (data / "postmaster.pid").read_text(errors="replace").splitlines()
         return PidFile(
             pid=abs(int(lines[0])),
             port=int(lines[3]),
             status=lines[7].strip() if len(lines) > 7 else "",
-            segment=int(lines[6].split()[1]) if len(lines) > 6 and lines[6].strip() else None,
+            shmem_id=int(lines[6].split()[1]) if len(lines) > 6 and lines[6].strip() else None,
         )
     except (OSError, ValueError, IndexError):
         return None
 
 
-def resolved(spec: ServerSpec) -> ServerSpec:
-    """The spec without symbolic links in its paths, by which a server is recognized."""
+def resolve_spec_paths(spec: ServerSpec) -> ServerSpec:
+    """Return the spec with symbolic links resolved, because servers are identified by their paths."""
     return replace(spec, root=spec.root.resolve(), data=spec.data.resolve())
 
 
-def alive(process: psutil.Process) -> bool:
-    """Whether the process runs or is stopped; one that only waits to be reaped isn't alive."""
-    state, started = _state(process.pid)
-    if started and _known.get(process) == started:
+def is_alive(process: psutil.Process) -> bool:
+    """Whether the process is running or stopped. A zombie isn't alive."""
+    state, start_time = _read_state_and_start_time(process.pid)
+    if start_time and _start_times.get(process) == start_time:
         return state not in "ZXx"
     try:
-        # If the process is still the same now, the state that was read before is its own, too.
-        living = process.is_running() and process.status() not in _ENDED
+        # If the id hasn't been reused by now, the state that was read above belongs to this process too.
+        alive = process.is_running() and process.status() not in _EXITED_STATES
     except psutil.NoSuchProcess:
         return False
-    if living and started:
-        _known[process] = started
-    return living
+    if alive and start_time:
+        _start_times[process] = start_time
+    return alive
 
 
-_known: WeakKeyDictionary[psutil.Process, str] = WeakKeyDictionary()
-"""Processes' start times from /proc: psutil takes twenty times as long to detect a reused id."""
+_start_times: WeakKeyDictionary[psutil.Process, str] = WeakKeyDictionary()
+"""Cached start times from /proc. psutil takes twenty times as long to detect a reused id."""
 
 
-def _state(pid: int) -> tuple[str, str]:
-    """A process's state, as one letter, and start time; empty without /proc, or such a process."""
+def _read_state_and_start_time(pid: int) -> tuple[str, str]:
+    """Return a process's state letter and start time. Both are empty without /proc or without the process."""
     try:
         with open(f"/proc/{pid}/stat", "rb") as file:  # noqa: PTH123
             fields = file.read().rpartition(b")")[2].split()
@@ -97,18 +98,18 @@ def _state(pid: int) -> tuple[str, str]:
         return "", ""
 
 
-def data_argument(command: list[str]) -> str | None:
-    """The data directory on the command line of a server's main process; None for any other process."""
-    if command[:1] == ["/bin/sh"]:  # earlier releases' `postgres`: a script that chooses a server
+def parse_data_directory(command: list[str]) -> str | None:
+    """Return the `-D` argument of a server's main process, or None for any other command line."""
+    if command[:1] == ["/bin/sh"]:  # in earlier releases, `postgres` is a wrapper script
         command = command[1:]
     if not command or command[0].rpartition("/")[2] != "postgres" or "-D" not in command[1:]:
         return None
-    at = command.index("-D", 1) + 1
-    return command[at] if at < len(command) else None
+    index = command.index("-D", 1) + 1
+    return command[index] if index < len(command) else None
 
 
-def setting_argument(command: list[str], name: str) -> str | None:
-    """The value of `-c name=value` on a command line."""
+def parse_setting(command: list[str], name: str) -> str | None:
+    """Return the value of `-c name=value` on a command line."""
     prefix = f"{name}="
     for option, value in itertools.pairwise(command):
         if option == "-c" and value.startswith(prefix):
@@ -116,68 +117,68 @@ def setting_argument(command: list[str], name: str) -> str | None:
     return None
 
 
-def command_line(process: psutil.Process) -> list[str]:
-    """The command line; empty if the process is gone or another user's."""
+def read_command_line(process: psutil.Process) -> list[str]:
+    """Return the command line, or an empty list if the process has exited or belongs to another user."""
     try:
         return process.cmdline()
     except (psutil.Error, OSError):
         return []
 
 
-def main_process(data: Path) -> psutil.Process | None:
-    """The living main process of the server on `data`, or None."""
-    found = read_pid_file(data)
-    if found is None:
+def find_postmaster(data: Path) -> psutil.Process | None:
+    """Return the live main process of the server on the data directory `data`."""
+    pid_file = read_pid_file(data)
+    if pid_file is None:
         return None
     try:
-        process = psutil.Process(found.pid)
+        process = psutil.Process(pid_file.pid)
     except psutil.Error:
         return None
-    if data_argument(command_line(process)) != str(data) or not alive(process):
+    if parse_data_directory(read_command_line(process)) != str(data) or not is_alive(process):
         return None
     return process
 
 
-def main_processes(
-    below: Path, listed: Iterable[CommandLine] | None = None
+def find_postmasters(
+    below: Path, commands: Iterable[CommandLine] | None = None
 ) -> Iterator[tuple[psutil.Process, Path]]:
-    """The main process and the data directory of each server on files below `below`.
+    """Yield the main process and data directory of each server below `below`.
 
-    Includes visible servers in containers. `listed`: command lines that were just read.
+    This includes visible servers in containers. Pass `commands` to reuse command lines that were just read.
     """
-    for pid, command in command_lines("postgres") if listed is None else listed:
-        argument = data_argument(command)
+    for pid, command in scan_command_lines("postgres") if commands is None else commands:
+        argument = parse_data_directory(command)
         if argument and Path(argument).is_relative_to(below):
             with contextlib.suppress(psutil.Error):
                 process = psutil.Process(pid)
-                if alive(process):
+                if is_alive(process):
                     yield process, Path(argument)
 
 
-def command_lines(word: str = "") -> Iterator[CommandLine]:
-    """The process id and command line of every process whose command line contains `word`.
+def scan_command_lines(substring: str = "") -> Iterator[CommandLine]:
+    """Yield the id and command line of every process whose command line contains `substring`.
 
-    Read directly from /proc if possible: clusters often look for their servers, among hundreds of processes.
+    This reads /proc directly if possible, because clusters often search hundreds of processes for their servers.
     """
     if sys.platform != "linux":
         for process in psutil.process_iter():
-            command = command_line(process)
-            if word in "\0".join(command):
+            command = read_command_line(process)
+            if substring in "\0".join(command):
                 yield process.pid, command
         return
-    wanted = word.encode()
+    needle = substring.encode()
     for folder in os.scandir(PROC):
         if folder.name.isdigit():
             try:
-                line = _whole(f"{folder.path}/cmdline")
+                line = _read_proc_file(f"{folder.path}/cmdline")
             except OSError:
                 continue
-            if wanted in line:
+            if needle in line:
                 yield int(folder.name), line.decode("utf-8", "surrogateescape").rstrip("\0").split("\0")
 
 
-def _whole(path: str) -> bytes:
-    """The content of a file in /proc. Python's file objects would take a third longer."""
+def _read_proc_file(path: str) -> bytes:
+    """Read with system calls, because Python's file objects take a third longer."""
     file = os.open(path, os.O_RDONLY)
     try:
         return b"".join(iter(lambda: os.read(file, 1 << 14), b""))
@@ -185,85 +186,84 @@ def _whole(path: str) -> bytes:
         os.close(file)
 
 
-def owner_mark() -> str:
-    """Identifies this process among all that this machine runs until it restarts."""
-    return f"{_namespace()}:{os.getpid()}:{_started(os.getpid())}"
+def current_owner_id() -> str:
+    """Return an id for this process that is unique until the machine restarts."""
+    return f"{_pid_namespace()}:{os.getpid()}:{_start_time(os.getpid())}"
 
 
-def owner_lives(mark: str) -> bool:
-    """Whether the process with this mark is alive. One in another namespace is assumed to be."""
-    namespace, _, rest = mark.partition(":")
-    pid, _, started = rest.partition(":")
-    return namespace != _namespace() or (pid.isdigit() and _started(int(pid)) == started)
+def is_owner_alive(owner_id: str) -> bool:
+    """Whether the process with this owner id is alive. One in another PID namespace is assumed to be."""
+    namespace, _, rest = owner_id.partition(":")
+    pid, _, start_time = rest.partition(":")
+    return namespace != _pid_namespace() or (pid.isdigit() and _start_time(int(pid)) == start_time)
 
 
-def _namespace() -> str:
-    """This process's namespace for process ids."""
+def _pid_namespace() -> str:
     try:
         return str((PROC / "self" / "ns" / "pid").stat().st_ino)
     except OSError:
         return ""
 
 
-def _started(pid: int) -> str:
-    """A process's start time; with /proc, in clock ticks since boot, because the clock may be changed.
+def _start_time(pid: int) -> str:
+    """Return a process's start time, or an empty string if it has exited, even if it isn't reaped yet.
 
-    Empty once it has ended, even if nobody has waited for that.
+    With /proc, the time is in clock ticks since boot, so it isn't affected when the clock is set.
     """
-    state, found = _state(pid)
-    if found:
-        return "" if state in "ZXx" else found
+    state, ticks = _read_state_and_start_time(pid)
+    if ticks:
+        return "" if state in "ZXx" else ticks
     with contextlib.suppress(psutil.Error):
         process = psutil.Process(pid)
-        if alive(process):
-            # On macOS, `create_time` adds how far the clock was set since psutil was imported, so two processes
-            # disagree about it. The time by which psutil itself identifies a process is the kernel's, unchanged.
-            _, started = getattr(process, "_ident", None) or (pid, process.create_time())
-            return str(started)
+        if is_alive(process):
+            # On macOS, `create_time` includes clock changes since psutil was imported, so two processes can disagree
+            # about it. `_ident` has the kernel's unadjusted time.
+            _, start_time = getattr(process, "_ident", None) or (pid, process.create_time())
+            return str(start_time)
     return ""
 
 
-def left_tools(below: Path, folder: Path, variable: str) -> list[psutil.Process]:
-    """Programs of `folder` that work below `below`, and whose owner, named in their environment, is gone."""
-    found = []
-    for pid, command in command_lines(str(folder)):
-        if Path("".join(command[:1])).parent == folder:
+def find_orphaned_tools(below: Path, bin_folder: Path, owner_variable: str) -> list[psutil.Process]:
+    """Return the processes from `bin_folder` that work below `below` and whose owner has died."""
+    orphans = []
+    for pid, command in scan_command_lines(str(bin_folder)):
+        if Path("".join(command[:1])).parent == bin_folder:
             with contextlib.suppress(psutil.Error, OSError):
                 process = psutil.Process(pid)
-                owner = process.environ().get(variable)
-                if Path(process.cwd()).is_relative_to(below) and owner and not owner_lives(owner):
-                    found.append(process)
-    return found
+                owner = process.environ().get(owner_variable)
+                if Path(process.cwd()).is_relative_to(below) and owner and not is_owner_alive(owner):
+                    orphans.append(process)
+    return orphans
 
 
-def family(main: psutil.Process) -> list[psutil.Process]:
-    """The process, followed by all its descendants."""
+def process_tree(main: psutil.Process) -> list[psutil.Process]:
+    """Return the process, followed by all its descendants."""
     try:
         return [main, *main.children(recursive=True)]
     except psutil.NoSuchProcess:
         return []
 
 
-def worker_ids(main: psutil.Process) -> list[int]:
-    """The ids of a server's main process and its children, for measuring: fast, but some may be missing."""
+def server_pids(main: psutil.Process) -> list[int]:
+    """Return the ids of a server's main process and its children. Fast enough for metrics, but may miss some."""
     try:
         with open(f"/proc/{main.pid}/task/{main.pid}/children", encoding="ascii") as file:  # noqa: PTH123
             return [main.pid, *map(int, file.read().split())]
-    except OSError:  # a kernel without this list, or another system
-        return [process.pid for process in family(main)]
+    except OSError:  # the kernel lacks this file, or this isn't Linux
+        return [process.pid for process in process_tree(main)]
 
 
-def workers(main: psutil.Process) -> list[psutil.Process]:
-    """The processes of `worker_ids`."""
-    found = [main]
-    for pid in worker_ids(main)[1:]:
+def server_processes(main: psutil.Process) -> list[psutil.Process]:
+    """Like `server_pids`, but return process objects."""
+    members = [main]
+    for pid in server_pids(main)[1:]:
         with contextlib.suppress(psutil.Error):
-            found.append(psutil.Process(pid))
-    return found
+            members.append(psutil.Process(pid))
+    return members
 
 
-def wait_gone(process: psutil.Process, seconds: float) -> bool:
-    """Wait until the process has ended (reaped or not), without polling if the system allows it."""
+def wait_for_exit(process: psutil.Process, seconds: float) -> bool:
+    """Return whether the process exits within `seconds`, reaped or not. Avoids polling where possible."""
     deadline = time.monotonic() + seconds
     if hasattr(os, "pidfd_open"):
         try:
@@ -274,28 +274,28 @@ def wait_gone(process: psutil.Process, seconds: float) -> bool:
             pass
         else:
             try:
-                if not alive(process):
+                if not is_alive(process):
                     return True
                 poll = select.poll()
                 poll.register(descriptor, select.POLLIN)
                 return bool(poll.poll(max(0.0, seconds) * 1000))
             finally:
                 os.close(descriptor)
-    while alive(process):
-        left = deadline - time.monotonic()
-        if left <= 0:
+    while is_alive(process):
+        remaining = deadline - time.monotonic()
+        if remaining <= 0:
             return False
         with contextlib.suppress(psutil.TimeoutExpired):
-            process.wait(min(left, 0.1))
+            process.wait(min(remaining, 0.1))
     return True
 
 
-def send(processes: Iterable[psutil.Process], number: signal.Signals) -> bool:
-    """Send a signal to the processes that are still alive. Returns whether that was allowed."""
+def send_signal(processes: Iterable[psutil.Process], signum: signal.Signals) -> bool:
+    """Signal the processes that are still alive. Return False if permission was denied for any of them."""
     allowed = True
     for process in processes:
         try:
-            process.send_signal(number)
+            process.send_signal(signum)
         except psutil.NoSuchProcess:
             continue
         except psutil.AccessDenied:
@@ -304,251 +304,109 @@ def send(processes: Iterable[psutil.Process], number: signal.Signals) -> bool:
 
 
 def freeze(main: psutil.Process) -> list[psutil.Process]:
-    """Stop the process and all its descendants; returns them when they have stopped.
+    """Suspend the process and all its descendants with SIGSTOP, and return them once they have stopped.
 
-    The main process is stopped first, so that it starts no more children. The search for others is repeated
-    until it finds none, because a backend may have been about to fork an archive or restore command.
+    The main process is stopped first, so that it forks no more children. The search is repeated until it finds no new
+    process, because a backend may have been about to fork an archive or restore command.
     """
     stopped: dict[int, psutil.Process] = {}
-    new = workers(main)  # Nearly always complete, in a tenth of `family`'s time.
+    new = server_processes(main)  # nearly always complete, and ten times faster than `process_tree`
     while new:
-        send(new, signal.SIGSTOP)
-        _await_standing(new)
+        send_signal(new, signal.SIGSTOP)
+        _wait_until_stopped(new)
         stopped.update((process.pid, process) for process in new)
-        new = [process for process in family(main) if process.pid not in stopped]
+        new = [process for process in process_tree(main) if process.pid not in stopped]
     return list(stopped.values())
 
 
-def _await_standing(processes: Sequence[psutil.Process]) -> None:
-    """Wait until the processes have stopped or ended: on a loaded machine, a signal takes effect later."""
-    wait_until(lambda: all(frozen(each) or not alive(each) for each in processes), _SETTLE_SECONDS, 0.001)
+def _wait_until_stopped(processes: Sequence[psutil.Process]) -> None:
+    """Wait until the processes have stopped or exited. On a loaded machine, a signal takes effect late."""
+    wait_until(
+        lambda: all(is_frozen(process) or not is_alive(process) for process in processes),
+        _SIGNAL_WAIT_SECONDS,
+        0.001,
+    )
 
 
 def thaw(main: psutil.Process) -> None:
-    """Let frozen processes continue, children first: the main process must not take them for dead."""
-    near = workers(main)
-    # Finding grandchildren takes a look at every process of the machine, and a failover thaws each reader.
-    send(reversed(family(main) if any(map(frozen, near)) else near), signal.SIGCONT)
+    """Resume frozen processes, children first, so that the main process doesn't consider them dead."""
+    members = server_processes(main)
+    # Finding grandchildren scans every process on the machine, and a failover thaws each reader.
+    send_signal(reversed(process_tree(main) if any(map(is_frozen, members)) else members), signal.SIGCONT)
 
 
-def frozen(process: psutil.Process) -> bool:
+def is_frozen(process: psutil.Process) -> bool:
     try:
         return process.status() == psutil.STATUS_STOPPED
     except psutil.NoSuchProcess:
         return False
 
 
-def kill(main: psutil.Process, data: Path) -> None:
-    """End a server's processes at once; returns when none is left.
+def kill_server(main: psutil.Process, data: Path) -> None:
+    """Kill a server's processes, and wait until all have exited.
 
-    Also ends processes that another killed main process left: a frozen one can't notice that, and would keep
-    the next server from starting.
+    Also kill backends that an earlier main process left behind. A frozen backend can't notice that its parent has
+    died, and would keep the next server from starting.
     """
-    doomed = freeze(main)
-    known = {process.pid for process in doomed}
-    doomed += [process for process in _servers_in(data) if process.pid not in known]
-    said = read_pid_file(data)
-    # The main process last: a server is found by it, if this process is killed in between.
-    send(reversed(doomed), signal.SIGKILL)
-    deadline = time.monotonic() + _SETTLE_SECONDS
-    for process in doomed:
-        wait_gone(process, max(0.0, deadline - time.monotonic()))
-    if said is not None and said.pid == main.pid:
-        _free(said.segment)
+    targets = freeze(main)
+    target_pids = {process.pid for process in targets}
+    targets += [process for process in _find_processes_in(data) if process.pid not in target_pids]
+    pid_file = read_pid_file(data)
+    # Kill the main process last, so that the server can still be found if this process dies midway.
+    send_signal(reversed(targets), signal.SIGKILL)
+    deadline = time.monotonic() + _SIGNAL_WAIT_SECONDS
+    for process in targets:
+        wait_for_exit(process, max(0.0, deadline - time.monotonic()))
+    if pid_file is not None and pid_file.pid == main.pid:
+        _remove_shared_memory(pid_file.shmem_id)
 
 
-def end_servers_on(data: Path, seconds: float = 30.0) -> bool:
-    """End all processes on `data`, because two servers would ruin it. Returns whether there was a server.
+def stop_servers_on(data: Path, seconds: float = 30.0) -> bool:
+    """Stop all processes on `data`, because a second server would corrupt it. Return whether a server ran.
 
-    A server of the other runtime is stopped cleanly: PostgreSQL's own lock doesn't work across a container's
-    border, so a second server would start. Processes that a killed main process left are killed.
+    A server of the other runtime is shut down cleanly. PostgreSQL's lock file doesn't work across a container
+    boundary, so it wouldn't prevent a second server. Orphaned backends are killed.
     """
-    listed = list(command_lines("postgres"))
-    mains = [main for main, _ in main_processes(data, listed)]
-    for main in mains:
-        send([main], signal.SIGINT)
-        if frozen(main) or not wait_gone(main, seconds):
-            kill(main, data)
-    orphans = _servers_in(data, None if mains else listed)
-    send(orphans, signal.SIGKILL)
+    commands = list(scan_command_lines("postgres"))
+    postmasters = [main for main, _ in find_postmasters(data, commands)]
+    for main in postmasters:
+        send_signal([main], signal.SIGINT)
+        if is_frozen(main) or not wait_for_exit(main, seconds):
+            kill_server(main, data)
+    orphans = _find_processes_in(data, None if postmasters else commands)
+    send_signal(orphans, signal.SIGKILL)
     for process in orphans:
-        wait_gone(process, _SETTLE_SECONDS)
-    return bool(mains)
+        wait_for_exit(process, _SIGNAL_WAIT_SECONDS)
+    return bool(postmasters)
 
 
-def _servers_in(data: Path, listed: Iterable[CommandLine] | None = None) -> list[psutil.Process]:
-    """Server processes that work in `data`, which each server makes its current directory when it starts.
-
-    The main process's children are named `postgres: …`.
-    """
-    found = []
-    for pid, command in command_lines("postgres") if listed is None else listed:
-        if "".join(command[:1]).startswith("postgres: ") or data_argument(command) == str(data):
+def _find_processes_in(data: Path, commands: Iterable[CommandLine] | None = None) -> list[psutil.Process]:
+    """Return the server processes whose working directory is `data`, which every server enters at startup."""
+    matches = []
+    for pid, command in scan_command_lines("postgres") if commands is None else commands:
+        if "".join(command[:1]).startswith("postgres: ") or parse_data_directory(command) == str(data):
             with contextlib.suppress(psutil.Error, OSError):
                 process = psutil.Process(pid)
                 if process.cwd() == str(data):
-                    found.append(process)
-    return found
+                    matches.append(process)
+    return matches
 
 
-def _free(segment: int | None) -> None:
-    """Free a killed server's System V segment, because nothing else would after its files are removed.
+def _remove_shared_memory(shmem_id: int | None) -> None:
+    """Remove a killed server's System V segment, which would leak once the server's files are removed.
 
-    The segment has 56 bytes, by which a server notices another one on its files, but a system has few of them
-    (macOS: 32). All other shared memory disappears with its processes, or is in the data directory.
+    The segment has only 56 bytes, which a server uses to detect another server on its files. But a system allows few
+    segments (macOS: 32). All other shared memory disappears with its processes, or is in the data directory.
     """
-    if segment is not None:
-        ctypes.CDLL(None).shmctl(segment, 0, None)  # IPC_RMID; one that is gone already does no harm
-
-
-# Measures the CPU time and memory of processes.
-
-_FIELD = re.compile(r"^(Pss|RssAnon|RssFile|RssShmem):\s+(\d+) kB", re.MULTILINE)
-
-
-def cpu_seconds(pids: Iterable[int]) -> float:
-    """Seconds of CPU that the processes have used; on Linux, including their children that have ended."""
-    if sys.platform != "linux":
-        total = 0.0
-        for pid in pids:
-            with contextlib.suppress(psutil.Error):
-                used = psutil.Process(pid).cpu_times()
-                total += used.user + used.system
-        return total
-    return sum(map(_ticks, pids)) / os.sysconf("SC_CLK_TCK")
-
-
-def _ticks(pid: int) -> int:
-    """The user and system time of a process and its ended children; 0 if it has ended itself."""
-    try:
-        with open(f"/proc/{pid}/stat", "rb") as file:  # noqa: PTH123
-            return sum(map(int, file.read().rpartition(b")")[2].split()[11:15]))
-    except (OSError, ValueError):
-        return 0
-
-
-Shares = dict[int, tuple[bytes, int]]
-"""By process id: its resident memory when its share was last measured, and that share."""
-
-
-def memory(pids: Iterable[int], known: Shares | None = None) -> int:
-    """Bytes of memory that the processes take together.
-
-    The sum of their proportional shares (PSS) if the system allows reading them. Otherwise each process's
-    private memory, plus the largest shared part of any; on macOS, the sum of their resident memory.
-
-    Linux goes through all pages to add up a share. Frequent callers pass `known`, which keeps the shares of
-    processes whose resident memory hasn't changed.
-    """
-    proportional = 0
-    private = 0
-    shared = 0
-    before: Shares = dict(known) if known else {}
-    if known is not None:
-        known.clear()
-    for pid in pids:
-        folder = PROC / str(pid)
-        try:
-            resident = _resident(folder)
-            share = before.get(pid, (b"", 0))
-            if not resident or share[0] != resident:
-                share = resident, _fields(folder / "smaps_rollup").get("Pss", 0)
-            if known is not None:
-                known[pid] = share
-            proportional += share[1]
-            continue
-        except ProcessLookupError:
-            continue
-        except OSError:
-            pass
-        try:
-            status = _fields(folder / "status")
-            private += status.get("RssAnon", 0)
-            shared = max(shared, status.get("RssFile", 0) + status.get("RssShmem", 0))
-        except OSError:
-            with contextlib.suppress(psutil.Error):
-                private += psutil.Process(pid).memory_info().rss
-    return proportional + private + shared
-
-
-def _resident(folder: Path) -> bytes:
-    """The numbers of a process's resident and shared pages."""
-    return b" ".join((folder / "statm").read_bytes().split()[1:3])
-
-
-def _fields(path: Path) -> dict[str, int]:
-    """The memory fields of a file under /proc, in bytes."""
-    return {name: int(size) * 1024 for name, size in _FIELD.findall(path.read_text())}
-
-
-# Programs as processes of this machine: recognized by the folder on their command line, and sent signals.
-
-PROGRAMS = frozenset({"pg_receivewal"})
-"""The tools that run until they are ended."""
-_IN_ALL = "pg_"
-"""Part of each of their command lines."""
-_KILL_SECONDS = 5.0
-
-
-class LocalProgram:
-    """A program whose process is visible, in a container or not. `base.Program` describes its methods."""
-
-    def __init__(self, folder: Path, process: psutil.Process) -> None:
-        self.folder = folder
-        self._process = process
-
-    def running(self) -> bool:
-        return alive(self._process)
-
-    def kill(self) -> None:
-        send([self._process], signal.SIGKILL)
-        wait_gone(self._process, _KILL_SECONDS)
-
-    def freeze(self) -> None:
-        freeze(self._process)
-
-    def thaw(self) -> None:
-        thaw(self._process)
-
-    def memory(self) -> int:
-        return memory([self._process.pid])
-
-
-def arguments(spec: ProgramSpec) -> list[str]:
-    """The program's arguments, its folder first."""
-    return ["-D", str(spec.folder), *spec.command[1:]]
-
-
-def folder_argument(command: Sequence[str]) -> Path | None:
-    """The folder on the command line of a program; None for any other process."""
-    if len(command) < 3 or command[0].rpartition("/")[2] not in PROGRAMS or command[1] != "-D":
-        return None
-    return Path(command[2])
-
-
-def local_programs(below: Path) -> dict[Path, Program]:
-    """The visible running programs with folders below `below`, by folder."""
-    found: dict[Path, Program] = {}
-    for pid, command in command_lines(_IN_ALL):
-        folder = folder_argument(command)
-        if folder is not None and folder.is_relative_to(below):
-            with contextlib.suppress(psutil.Error):
-                program = LocalProgram(folder, psutil.Process(pid))
-                if program.running():
-                    found[folder] = program
-    return found
-
-
-# Identifies the machine's present boot.
-
-LINUX = Path("/proc/sys/kernel/random/boot_id")
+    if shmem_id is not None:
+        ctypes.CDLL(None).shmctl(shmem_id, 0, None)  # IPC_RMID, harmless if already removed
 
 
 @functools.cache
 def boot_id() -> str:
-    """A text that changes with each start of the machine; empty if this system has none.
+    """Return a string that changes with each boot, or an empty string if the system has none.
 
-    The time of the start would not do, because it moves when the clock is set.
+    The boot time wouldn't work, because it shifts when the clock is set.
     """
     try:
         if sys.platform == "darwin":
@@ -556,6 +414,6 @@ def boot_id() -> str:
             return subprocess.run(
                 command, capture_output=True, text=True, timeout=5, check=True
             ).stdout.strip()
-        return LINUX.read_text(encoding="ascii").strip()
+        return LINUX_BOOT_ID_FILE.read_text(encoding="ascii").strip()
     except (OSError, subprocess.SubprocessError):
         return ""

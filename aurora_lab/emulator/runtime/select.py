@@ -1,4 +1,4 @@
-"""Chooses the runtime: the requested one, or the better one that this machine has."""
+"""Selects the runtime that was requested, or the best one that this machine supports."""
 
 from __future__ import annotations
 
@@ -10,97 +10,99 @@ from typing import Literal
 from aurora_lab.emulator.runtime import probe
 from aurora_lab.emulator.runtime.base import Runtime, RuntimeUnavailableError
 
-Name = Literal["auto", "embedded", "containers"]
-NAMES: tuple[Name, ...] = ("auto", "embedded", "containers")
-ENGINE_SECONDS = 1.0
-"""How long an engine may take to answer before `auto` continues without it."""
-SOCKET = Path("/var/run/docker.sock")
+RuntimeName = Literal["auto", "embedded", "containers"]
+RUNTIME_NAMES: tuple[RuntimeName, ...] = ("auto", "embedded", "containers")
+ENGINE_TIMEOUT_SECONDS = 1.0
+"""How long `auto` waits for a container engine to respond."""
+DOCKER_SOCKET = Path("/var/run/docker.sock")
 
 
-def choose(name: str, home_folder: Path) -> tuple[Runtime, str]:
-    """The runtime, and one sentence on the reason for it.
+def select_runtime(name: str, home_folder: Path) -> tuple[Runtime, str]:
+    """Return the runtime, and the reason why it was selected.
 
-    `auto` means containers if an engine answers within a second and has the node image, otherwise embedded.
-    `containers` makes the image if it is missing. Raises RuntimeUnavailableError.
+    `auto` selects containers if an engine responds within a second and has the node image, and embedded otherwise.
+    `containers` builds the image if it is missing. Raises RuntimeUnavailableError.
     """
-    if name not in NAMES:
+    if name not in RUNTIME_NAMES:
         raise RuntimeUnavailableError(f"There is no runtime {name!r}: use auto, embedded or containers.")
     if name == "embedded":
-        return _embedded(), "embedded: asked for"
+        return _create_embedded_runtime(), "embedded: asked for"
     if name == "containers":
-        return _containers(home_folder), "containers: asked for"
-    why_not = _why_no_containers()
-    if why_not is None:
+        return _create_container_runtime(home_folder), "containers: asked for"
+    reason = _containers_unavailable_reason()
+    if reason is None:
         try:
-            return _containers(home_folder), "containers: an engine answers and has the node image"
+            return _create_container_runtime(
+                home_folder
+            ), "containers: an engine answers and has the node image"
         except RuntimeUnavailableError as error:
-            why_not = str(error)
+            reason = str(error)
     try:
-        return _embedded(), f"embedded: {why_not}"
+        return _create_embedded_runtime(), f"embedded: {reason}"
     except RuntimeUnavailableError as error:
-        raise RuntimeUnavailableError(f"{error} Containers cannot be used either: {why_not}") from error
+        raise RuntimeUnavailableError(f"{error} Containers cannot be used either: {reason}") from error
 
 
-def settled(name: str) -> str:
-    """`embedded` if `auto` would choose it now, to check that only once; otherwise `name`."""
-    return "embedded" if name == "auto" and _why_no_containers() else name
+def resolve_auto_runtime(name: str) -> str:
+    """Replace `auto` with `embedded` if containers are unavailable, so that they are probed only once."""
+    return "embedded" if name == "auto" and _containers_unavailable_reason() else name
 
 
-def _embedded() -> Runtime:
+def _create_embedded_runtime() -> Runtime:
     from aurora_lab.emulator.runtime.embedded import EmbeddedRuntime  # noqa: PLC0415
 
     return EmbeddedRuntime()
 
 
-def _containers(home_folder: Path) -> Runtime:
-    if not _has_client():
+def _create_container_runtime(home_folder: Path) -> Runtime:
+    if not _has_testcontainers():
         raise RuntimeUnavailableError(
             "Servers in containers need the package testcontainers. Install it, or use the embedded runtime "
             "(`aurora-lab start --runtime embedded`)."
         )
-    # Imported here, because a region without an engine starts half a second sooner without its client.
+    # Imported here, because a region starts half a second faster without the Docker client.
     from aurora_lab.emulator.runtime.containers import ContainerRuntime  # noqa: PLC0415
 
     return ContainerRuntime(home_folder)
 
 
-def _has_client() -> bool:
-    """Whether the engine's client is installed; `aurora-lab-region` comes without it."""
+def _has_testcontainers() -> bool:
+    """Whether testcontainers is installed. `aurora-lab-region` comes without it."""
     return find_spec("testcontainers") is not None
 
 
-def _why_no_containers() -> str | None:
-    """The reason why `auto` doesn't choose containers; None if it does."""
-    if not _elsewhere() and not _socket_answers():
+def _containers_unavailable_reason() -> str | None:
+    """Return why `auto` can't select containers, or None if it can."""
+    if not _has_docker_configuration() and not _docker_socket_responds():
         return "no container engine answers"
-    if not _has_client():
+    if not _has_testcontainers():
         return "testcontainers is not installed"
-    from aurora_lab.emulator.runtime import engine, image  # noqa: PLC0415
+    from aurora_lab.emulator.runtime import container_engine, image  # noqa: PLC0415
 
     try:
-        client = engine.connect(first=ENGINE_SECONDS)
+        client = container_engine.connect(ping_seconds=ENGINE_TIMEOUT_SECONDS)
         try:
-            found = image.find_image(client, image.image_name())
+            node_image = image.find_image(client, image.image_name())
         finally:
             client.close()
     except RuntimeUnavailableError:
         return "no container engine answers"
-    if found is None:
+    if node_image is None:
         return f"a container engine answers, but has no image {image.image_name()}"
     return None
 
 
-def _elsewhere() -> bool:
-    """Whether the user has configured another place for the engine."""
+def _has_docker_configuration() -> bool:
+    """Whether the user may have configured another address for the container engine."""
     files = (".docker/config.json", ".docker/run/docker.sock", ".testcontainers.properties")
     return bool(os.environ.get("DOCKER_HOST")) or any(
         os.access(Path.home() / file, os.R_OK) for file in files
     )
 
 
-def _socket_answers() -> bool:
+def _docker_socket_responds() -> bool:
     try:
-        probe.greet_engine(str(SOCKET), ENGINE_SECONDS)
+        probe.ping_container_engine(str(DOCKER_SOCKET), ENGINE_TIMEOUT_SECONDS)
     except OSError:
         return False
     return True

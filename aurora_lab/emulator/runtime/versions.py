@@ -1,7 +1,7 @@
-"""The versions of PostgreSQL that a region offers: the one that it comes with, and others on request.
+"""The PostgreSQL versions that a region offers, and how their binaries are found.
 
-Clusters of several versions run side by side, and an upgrade needs the programs of two. Each version is only
-fetched when the first cluster asks for it.
+Clusters of several versions run side by side, and an upgrade needs the binaries of two. A version is downloaded when
+the first cluster needs it.
 """
 
 from __future__ import annotations
@@ -12,79 +12,92 @@ from contextlib import suppress
 from functools import cache, partial
 
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from aurora_lab.emulator.runtime.binaries import Binaries, find_binaries, installed, packaged, usable
-from aurora_lab.emulator.runtime.building import SOURCES, built
+from aurora_lab.emulator.runtime.binaries import (
+    Binaries,
+    downloaded_binaries,
+    find_binaries,
+    prepare_binaries,
+    system_candidates,
+)
+from aurora_lab.emulator.runtime.package_cache import POSTGRES_SOURCES, find_cached_postgres
 
-OFFERED = tuple(SOURCES)
-"""The versions that clusters may have, besides the lab's own."""
+OFFERED_VERSIONS = tuple(POSTGRES_SOURCES)
+"""The versions that clusters may have, besides the default version."""
 
 
-def offered(own: str) -> list[str]:
-    """The available versions, the oldest first; `own` is the one that the region comes with."""
-    return sorted({own, *OFFERED}, key=number)
+def offered_versions(default_version: str) -> list[str]:
+    """Return the available versions, oldest first."""
+    return sorted({default_version, *OFFERED_VERSIONS}, key=parse_version)
 
 
-def number(version: str) -> tuple[int, ...]:
-    """A version in a comparable form: 17.10 is later than 17.9."""
+def parse_version(version: str) -> tuple[int, ...]:
+    """Return a comparable tuple, so that 17.10 sorts after 17.9."""
     return tuple(int("".join(filter(str.isdigit, part)) or 0) for part in version.split("."))
 
 
-def binaries_of(version: str) -> Binaries:
-    """The programs of a version, or of a later minor version, which reads the same files.
+def ensure_binaries(version: str) -> Binaries:
+    """Return the binaries of `version`, or of a later minor version, which reads the same files.
 
-    They are fetched now if needed. Raises RuntimeUnavailableError.
+    Downloads them if needed. Raises RuntimeUnavailableError.
     """
-    wanted = number(version)
-    here = sorted(
-        (each for each in _here() if _does(each.version, wanted)), key=lambda each: number(each.version)
+    requested = parse_version(version)
+    local = sorted(
+        (candidate for candidate in _local_binaries() if _satisfies(candidate.version, requested)),
+        key=lambda candidate: parse_version(candidate.version),
     )
-    if here and number(here[0].version) == wanted:
-        return here[0]
-    later = [each for each in offered(version)[::-1] if each in OFFERED and _does(each, wanted)]
+    if local and parse_version(local[0].version) == requested:
+        return local[0]
+    downloadable = [
+        candidate
+        for candidate in offered_versions(version)[::-1]
+        if candidate in OFFERED_VERSIONS and _satisfies(candidate, requested)
+    ]
     reasons = [f"PostgreSQL {version} is not on this machine, and aurora-lab does not know where to get it."]
-    for each in [*([version] if version in later else []), *([] if here else later)]:
+    for candidate in [*([version] if version in downloadable else []), *([] if local else downloadable)]:
         try:
-            return packaged(each)
+            return downloaded_binaries(candidate)
         except RuntimeUnavailableError as error:
             reasons.append(str(error))
-    if here:
-        return here[-1]
+    if local:
+        return local[-1]
     raise RuntimeUnavailableError(reasons[:2][-1])
 
 
 def main() -> int:
-    """Fetch all offered versions now: for an image, or a place without a network."""
-    missing = 0
-    for version in OFFERED:
+    """Download all offered versions, to prepare an image or offline use."""
+    status = 0
+    for version in OFFERED_VERSIONS:
         try:
-            sys.stdout.write(f"PostgreSQL {binaries_of(version).version} is here\n")
+            sys.stdout.write(f"PostgreSQL {ensure_binaries(version).version} is here\n")
         except RuntimeUnavailableError as error:
             sys.stdout.write(f"{error}\n")
-            missing = 1
-    return missing
+            status = 1
+    return status
 
 
-def _does(version: str, wanted: tuple[int, ...]) -> bool:
-    return number(version)[0] == wanted[0] and number(version) >= wanted
+def _satisfies(version: str, requested: tuple[int, ...]) -> bool:
+    return parse_version(version)[0] == requested[0] and parse_version(version) >= requested
 
 
-def _here() -> list[Binaries]:
-    """The fetched versions, and others that are installed, such as Homebrew's or Debian's."""
-    fetched = [partial(packaged, version) for version in OFFERED if built(version)]
-    return [*_usable([find_binaries, *fetched]), *_of_the_system()]
+def _local_binaries() -> list[Binaries]:
+    """Return the downloaded versions and the installed ones, such as Homebrew's or Debian's."""
+    downloaded = [
+        partial(downloaded_binaries, version) for version in OFFERED_VERSIONS if find_cached_postgres(version)
+    ]
+    return [*_collect_usable([find_binaries, *downloaded]), *_system_binaries()]
 
 
 @cache
-def _of_the_system() -> list[Binaries]:
-    return _usable([partial(usable, candidate) for candidate in installed()])
+def _system_binaries() -> list[Binaries]:
+    return _collect_usable([partial(prepare_binaries, candidate) for candidate in system_candidates()])
 
 
-def _usable(attempts: Iterable[Callable[[], Binaries]]) -> list[Binaries]:
-    found = []
-    for attempt in attempts:
+def _collect_usable(loaders: Iterable[Callable[[], Binaries]]) -> list[Binaries]:
+    binaries = []
+    for load in loaders:
         with suppress(RuntimeUnavailableError):
-            found.append(attempt())
-    return found
+            binaries.append(load())
+    return binaries
 
 
 if __name__ == "__main__":

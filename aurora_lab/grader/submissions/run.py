@@ -16,7 +16,7 @@ from aurora_lab.course.own_words import MARK, file_name
 from aurora_lab.course.places import CourseError, find_places
 from aurora_lab.course.plaintext import to_notebook
 from aurora_lab.emulator.client.sweeping import sweep
-from aurora_lab.emulator.runtime import owned
+from aurora_lab.emulator.runtime import ownership
 from aurora_lab.grader.far import grade_far
 from aurora_lab.grader.grade import Options
 from aurora_lab.grader.many import grade_class
@@ -70,7 +70,9 @@ def grade_all(
     `show` is told of each, and whether its grades are those of before. After Ctrl-C `grades` has what was done.
     """
     sweep()
-    with tempfile.TemporaryDirectory(prefix=owned.prefix("class"), ignore_cleanup_errors=True) as name:
+    with tempfile.TemporaryDirectory(
+        prefix=ownership.temp_prefix("class"), ignore_cleanup_errors=True
+    ) as name:
         scratch = Path(name)
         collected = collect(paths, scratch, reports)
         found: dict[str, Submission] = {}

@@ -20,9 +20,9 @@ from typing import Any
 import pymysql
 
 from aurora_lab.emulator.client.client import RegionError
-from aurora_lab.emulator.dataplane.mysql.backup import log_files
-from aurora_lab.emulator.runtime.mysql.binaries import binaries_of
-from aurora_lab.emulator.runtime.patience import crowd, wait_until
+from aurora_lab.emulator.dataplane.mysql.binlog import list_binlog_files
+from aurora_lab.emulator.runtime.mysql.binaries import ensure_mysql_binaries
+from aurora_lab.emulator.runtime.timeouts import load_factor, wait_until
 from aurora_lab.testing.cluster import MySqlCluster
 from aurora_lab.testing.drill.evidence import (
     ANSWER_SECONDS,
@@ -174,11 +174,11 @@ class Binlog(Recorder):
         (shown,) = self._cluster.rds.describe_db_clusters(DBClusterIdentifier=self._cluster.name)[
             "DBClusters"
         ]
-        return binaries_of(shown["EngineVersion"]).path("mysqlbinlog")
+        return ensure_mysql_binaries(shown["EngineVersion"]).path("mysqlbinlog")
 
     def _read(self) -> list[Note]:
         """All notes, with what the log has got since the last time. Raises RegionError."""
-        for file in [each for each in log_files(self._file.parent) if each >= self._file]:
+        for file in [each for each in list_binlog_files(self._file.parent) if each >= self._file]:
             if file != self._file:
                 self._file, self._position = file, FIRST_EVENT
             options = ["--no-defaults", "--verbose", "--base64-output=decode-rows"]
@@ -384,7 +384,7 @@ class _Pulse(DrillPulse):
         super().__init__(self._beat, errors=(OSError, pymysql.Error, RegionError))
 
     def _beat(self) -> Session:
-        seconds, known = 2 * PATIENCE_SECONDS * crowd(), None
+        seconds, known = 2 * PATIENCE_SECONDS * load_factor(), None
         with (
             closing(self._connect(connect_timeout=seconds, read_timeout=seconds)) as own,
             own.cursor() as cursor,

@@ -17,7 +17,7 @@ from typing import IO
 
 import psutil
 
-from aurora_lab.emulator.runtime import owned
+from aurora_lab.emulator.runtime import ownership
 from aurora_lab.testing.names import Way
 
 CONFIRMED = re.compile(r"\bconfirmed (\S+) (\S+)\s*$")
@@ -54,9 +54,9 @@ class Program:
     def start(self) -> None:
         """Raises OSError if there is no such program."""
         self._lines.clear()
-        self._process = owned.popen(
+        self._process = ownership.popen(
             self._command,
-            env={**self._environment, **owned.environment()},
+            env={**self._environment, **ownership.owner_environment()},
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
@@ -65,7 +65,7 @@ class Program:
             errors="replace",
             start_new_session=True,
         )
-        self._note = owned.note_group(self._process.pid)
+        self._note = ownership.record_process_group(self._process.pid)
         self._reader = threading.Thread(target=self._read, args=(self._process.stdout,), daemon=True)
         self._reader.start()
 

@@ -12,7 +12,7 @@ from collections import Counter
 from contextlib import suppress
 
 from aurora_lab.emulator.client.client import RegionError
-from aurora_lab.emulator.runtime.patience import Patience
+from aurora_lab.emulator.runtime.timeouts import StallTimeout
 from aurora_lab.testing.cluster import READY_SECONDS, ProgramCluster
 from aurora_lab.testing.drill.evidence import Recorder
 
@@ -48,15 +48,15 @@ class Reads:
     def given_up(self, tables: set[str], seconds: float) -> list[str]:
         """Those of the tables that the program doesn't read within `seconds`. They only count while a reader runs."""
         left, before = set(tables), self._counts()
-        program, readers = Patience(seconds), Patience(READY_SECONDS)
-        while left and not program.ends():
+        program, readers = StallTimeout(seconds), StallTimeout(READY_SECONDS)
+        while left and not program.expired():
             before, read = self._read_since(before)
             left -= read
             others = self._cluster.roles()[1]
             if others and not before.keys() & others:
-                if readers.ends():
+                if readers.expired():
                     raise TimeoutError("no reader has come back")
-                program = Patience(seconds)
+                program = StallTimeout(seconds)
         return sorted(left)
 
     def _read_since(self, before: Counts) -> tuple[Counts, set[str]]:

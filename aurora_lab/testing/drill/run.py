@@ -12,7 +12,7 @@ import pymysql
 from botocore.exceptions import BotoCoreError, ClientError
 
 from aurora_lab.emulator.client.client import RegionError
-from aurora_lab.emulator.runtime.patience import Patience, wait_until
+from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_until
 from aurora_lab.testing.cluster import READY_SECONDS, ProgramCluster
 from aurora_lab.testing.drill import evidence, sockets
 from aurora_lab.testing.drill.examples import driver_for
@@ -150,7 +150,7 @@ class Drill:
 
     def _start(self, pulse: DrillPulse) -> None:
         self._progress("waiting for the program's first write")
-        began, patience = time.time(), Patience(self._first_write)
+        began, patience = time.time(), StallTimeout(self._first_write)
         self._started = began
         try:
             self._program.start()
@@ -162,7 +162,7 @@ class Drill:
                     f"The program {ending(self._program.exit_code)} before it had written anything. "
                     f"{self._said()}"
                 )
-            if patience.ends():
+            if patience.expired():
                 raise DrillError(
                     f"The program wrote nothing to the cluster in {self._first_write:.0f} s. It has to connect with "
                     "$DATABASE_URL, or the other variables that `aurora-lab drill --help` lists, and to keep writing. "
@@ -311,12 +311,12 @@ class Drill:
 
     def _pace(self, pulse: DrillPulse) -> float | None:
         """Watch the program write for a while. The longest time between two writes; None if it stops."""
-        last, pace, patience = pulse.program_wrote, 0.0, Patience(self._first_write)
+        last, pace, patience = pulse.program_wrote, 0.0, StallTimeout(self._first_write)
         until = time.time() + CALM_SECONDS
         while last < until:
             wrote = pulse.program_wrote
             pace, last = max(pace, wrote - last), wrote
-            if not self._runs() or patience.ends(last):
+            if not self._runs() or patience.expired(last):
                 return None
             time.sleep(LOOK_SECONDS)
         return pace
@@ -333,13 +333,13 @@ class Drill:
         """Wait until the program has written for a while after the incident: since when; None if it doesn't in time."""
         allowed, pause = self._limits.gap + CALM_SECONDS + pace, max(PAUSE_SECONDS, 2 * pace)
         steady_since = time.time()
-        database, program = Patience(READY_SECONDS), Patience(allowed)
-        while not (database.ends() or program.ends()):
+        database, program = StallTimeout(READY_SECONDS), StallTimeout(allowed)
+        while not (database.expired() or program.expired()):
             now = time.time()
             if pulse.beats:
-                database = Patience(READY_SECONDS)
+                database = StallTimeout(READY_SECONDS)
             else:
-                steady_since, program = now, Patience(allowed)
+                steady_since, program = now, StallTimeout(allowed)
             if now - pulse.program_wrote > pause:
                 steady_since = now
             if now - steady_since > CALM_SECONDS and pulse.program_wrote > steady_since:
@@ -392,11 +392,11 @@ class Drill:
         both the connections and the work.
         """
         self._progress("watching whether all its workers come back")
-        patience = Patience(self._limits.gap)
+        patience = StallTimeout(self._limits.gap)
         refusals = self._recorder.refusals()
         while True:
             outcome.sessions_after, rate = self._work()
-            if not outcome.fewer_sessions or patience.ends():
+            if not outcome.fewer_sessions or patience.expired():
                 break
         outcome.refusals_go_on = outcome.fewer_sessions and refusals()[0] > 0
         if not outcome.fewer_sessions or not 0 < rate <= LESS_WORK * usual:

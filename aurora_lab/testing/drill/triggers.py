@@ -15,7 +15,7 @@ from psycopg.conninfo import make_conninfo
 from psycopg.errors import InsufficientPrivilege
 
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.runtime.patience import Patience, until, wait_until
+from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_or_raise, wait_until
 from aurora_lab.testing.cluster import Login, ProgramCluster
 from aurora_lab.testing.drill.evidence import (
     ANSWER_SECONDS,
@@ -236,7 +236,7 @@ class Triggers(Recorder):
             self._ask("CHECKPOINT")
             ((position,),) = self._ask("SELECT pg_current_wal_flush_lsn()::text")
             for reader in cluster.roles()[1]:
-                until(partial(self._has_replayed, reader, position), f"{reader} has caught up")
+                wait_or_raise(partial(self._has_replayed, reader, position), f"{reader} has caught up")
                 cluster.administrate(reader, "CHECKPOINT")
             self._on_disk |= new
 
@@ -306,8 +306,8 @@ class Triggers(Recorder):
         try:
             for node in NODES:
                 cluster.fault("storage-node", node, "pause")
-            patience = Patience(ANSWER_SECONDS)
-            while not untold and not patience.ends():
+            patience = StallTimeout(ANSWER_SECONDS)
+            while not untold and not patience.expired():
                 untold.update(str(row[0]) for row in cluster.administrate(writer, UNTOLD))
             yield
         finally:

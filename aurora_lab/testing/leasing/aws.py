@@ -22,7 +22,7 @@ from filelock import FileLock
 from psycopg import sql
 
 from aurora_lab.emulator.endpoints import names
-from aurora_lab.emulator.runtime.patience import until
+from aurora_lab.emulator.runtime.timeouts import wait_or_raise
 from aurora_lab.testing.cluster import Login
 from aurora_lab.testing.drill.evidence import WATCHER
 from aurora_lab.testing.drill.incidents import NotHereError
@@ -64,7 +64,7 @@ class AwsLoan(Loan):
                 return True
             return False
 
-        until(is_there, "the reader has the test's database")
+        wait_or_raise(is_there, "the reader has the test's database")
         return url
 
     def variables(self) -> dict[str, str]:
@@ -147,7 +147,7 @@ class AwsLoan(Loan):
             return False
 
     def _wait(self, condition: Any, what: str) -> None:
-        until(condition, what, FAILOVER_SECONDS, LOOK_SECONDS)
+        wait_or_raise(condition, what, FAILOVER_SECONDS, LOOK_SECONDS)
 
     @property
     def superuser(self) -> bool:

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
 from functools import cached_property
 
-from aurora_lab.emulator.runtime.patience import until
+from aurora_lab.emulator.runtime.timeouts import wait_or_raise
 from aurora_lab.testing.drill.evidence import Recorder, Refusals
 
 FIRST_BEAT_SECONDS = 30.0
@@ -83,7 +83,7 @@ class Loan(ABC):
         found: dict[str, float | None] = {}
         refusals = self._refusals()
         with closing(self._recorder.pulse()) as pulse:
-            until(lambda: pulse.beats, "the database takes writes", FIRST_BEAT_SECONDS)
+            wait_or_raise(lambda: pulse.beats, "the database takes writes", FIRST_BEAT_SECONDS)
             begin = time.time()
             yield found
             end = time.time()

@@ -16,7 +16,7 @@ from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import endpoint_doors
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET, Home
 from aurora_lab.emulator.endpoints.addresses import Door
-from aurora_lab.emulator.runtime.patience import until
+from aurora_lab.emulator.runtime.timeouts import wait_or_raise
 from aurora_lab.testing.cluster import MYSQL, POSTGRESQL, ProgramCluster, create
 from aurora_lab.testing.drill.evidence import Recorder, Refusals
 from aurora_lab.testing.drill.incidents import LACKING, NotHereError
@@ -61,7 +61,7 @@ class LocalLoan(Loan):
                 return True
             return False
 
-        until(is_there, "the reader has the test's database")
+        wait_or_raise(is_there, "the reader has the test's database")
         return url_of(self._cluster.login, self._doors[self.reader_endpoint], self._cluster.engine)
 
     def variables(self) -> dict[str, str]:

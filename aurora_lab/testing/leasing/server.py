@@ -19,7 +19,7 @@ from itertools import count
 from socketserver import ThreadingTCPServer
 from typing import TYPE_CHECKING, Any
 
-from aurora_lab.emulator.runtime.environment import isolated
+from aurora_lab.emulator.runtime.environment import isolated_environment
 from aurora_lab.testing.own_region import starting_region
 
 if TYPE_CHECKING:
@@ -54,7 +54,7 @@ class Lender:
             self._clusters[engine] = AwsCluster(url)
             return
         if not self._on_aws:
-            self._isolation.enter_context(isolated())
+            self._isolation.enter_context(isolated_environment())
         region = self._stack.enter_context(
             starting_region("aurora", lambda step: setattr(self, "_step", step))
         )

@@ -19,7 +19,7 @@ from botocore.exceptions import ClientError
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
 from aurora_lab.emulator.controlplane.api.server import WAITED_FOR, HttpServer, hold, is_waiter
-from aurora_lab.emulator.runtime.patience import wait_until
+from aurora_lab.emulator.runtime.timeouts import wait_until
 from support.running import ran
 from support.stub_region import boto, serving
 

@@ -16,7 +16,7 @@ import pytest
 
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import MEMORY, Home
-from aurora_lab.emulator.runtime.processes import alive, family
+from aurora_lab.emulator.runtime.processes import is_alive, process_tree
 from support import further
 from support.server_place import server_place
 from support.waiting import eventually
@@ -42,12 +42,12 @@ FETCHES = """
 import sys
 from pathlib import Path
 from aurora_lab.emulator.controlplane import daemon
-from aurora_lab.emulator.runtime import building
+from aurora_lab.emulator.runtime import installer as installer_module, package_cache
 
 place, installer = sys.argv[1:]
-building.SHARED = Path(place)
-building.own_folder = lambda: building.SHARED
-building._installer = lambda: ["sh", "-c", installer]
+package_cache.SHARED_CACHE = Path(place)
+package_cache.cache_folder = lambda: package_cache.SHARED_CACHE
+installer_module._installer_command = lambda: ["sh", "-c", installer]
 sys.exit(daemon.main(["--home", f"{place}/home", "--runtime", "embedded"]))
 """
 SLOW_FORK = """
@@ -67,7 +67,7 @@ LAST_WORDS = {
 SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGKILL)
 
 pytestmark = further.slow(
-    "aurora_lab/emulator/runtime/owned.py", "aurora_lab/emulator/client/", "aurora_lab/cli/failure.py"
+    "aurora_lab/emulator/runtime/ownership.py", "aurora_lab/emulator/client/", "aurora_lab/cli/failure.py"
 )
 
 
@@ -126,7 +126,7 @@ class Machine:
         """Programs, folders and mounts of all commands so far, but for the learner's own region."""
         own = {str(self.temporary), *self._named(MEMORY)}
         region = self.home.info()
-        kept = [] if region is None else [each.pid for each in family(psutil.Process(region.pid))]
+        kept = [] if region is None else [each.pid for each in process_tree(psutil.Process(region.pid))]
         found = [str(path) for path in self.temporary.glob("aurora-lab-*")] + self._named(MEMORY)
         found += [
             line
@@ -140,7 +140,7 @@ class Machine:
                 continue
             if (
                 process.pid not in kept
-                and alive(process)
+                and is_alive(process)
                 and any(name in word for name in own for word in about)
             ):
                 found.append(f"{process.pid} {process.cmdline()}")
@@ -193,7 +193,7 @@ def test_a_region_that_still_fetches_postgresql_ends_at_once(tmp_path: Path, bef
             assert region.wait(30) == 1
         finally:
             region.kill()
-    eventually(lambda: not alive(installer), "nobody fetches it any more")
+    eventually(lambda: not is_alive(installer), "nobody fetches it any more")
     assert not list((tmp_path / "packages").glob(".*.new-*"))
 
 

@@ -18,7 +18,7 @@ from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import endpoint_addresses
 from aurora_lab.emulator.client.environment import program_folders
 from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.runtime.processes import alive
+from aurora_lab.emulator.runtime.processes import is_alive
 from support.jupyter_session import environment as jupyter_environment
 from support.jupyter_session import opened
 from support.local_region import PASSWORD, LocalRegion, eventually, local_region, short_folder
@@ -165,12 +165,12 @@ def test_reset_ends_the_servers_of_a_region_that_was_killed() -> None:
         assert servers
         killed = psutil.Process(info.pid)
         killed.kill()
-        eventually(lambda: not alive(killed), "the region is dead")
+        eventually(lambda: not is_alive(killed), "the region is dead")
         done = bash("aurora-lab reset --yes", region.home)
         (aside,) = region.home.folder.parent.glob("home.20*")
         assert str(aside) in done.stdout
         # They are orphans, which stay zombies in a container whose first process doesn't reap them.
-        eventually(lambda: not any(map(alive, servers)), "its servers have ended")
+        eventually(lambda: not any(map(is_alive, servers)), "its servers have ended")
         region.start()
         assert client.status(region.home)["clusters"] == []
         assert name not in bash("aurora-lab status", region.home).stdout

@@ -15,7 +15,7 @@ import pytest
 import yaml
 from docker.types import Mount
 
-from aurora_lab.emulator.runtime import engine
+from aurora_lab.emulator.runtime import container_engine
 from aurora_lab.emulator.runtime.image import ensure_image
 from aurora_lab.grader.confinement import visible_paths
 from support.jupyter_session import SECONDS, Lab, run_in_kernel
@@ -83,7 +83,7 @@ def test_what_compose_starts_serves_the_lessons_and_ends_by_itself(no_engine: st
         "services"
     ].values()
     seen = [*visible_paths(), ROOT / "lessons", ROOT / "checks"]
-    client = engine.connect()
+    client = container_engine.connect()
     container = client.containers.run(
         ensure_image(client).identifier,
         [sys.executable, "-m", "aurora_lab.cli", *lessons["command"][1:]],

@@ -12,12 +12,14 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.emulator.dataplane import archive as replay
-from aurora_lab.emulator.dataplane import backup, database, log_copies, wal
-from aurora_lab.emulator.dataplane.archive import Archive, BackupError, Base, number
+from aurora_lab.emulator.dataplane import rds_backup, rds_plane, wal, wal_files, wal_replay
+from aurora_lab.emulator.dataplane import wal_archive as replay
+from aurora_lab.emulator.dataplane import wal_archiver as backup
+from aurora_lab.emulator.dataplane.images import BackupError
 from aurora_lab.emulator.dataplane.mysql.backup import MySqlArchive
-from aurora_lab.emulator.dataplane.types import ClusterError, Source
-from aurora_lab.emulator.dataplane.volume import PAGE, Pages, fingerprint
+from aurora_lab.emulator.dataplane.types import ClusterError, RestoreSource
+from aurora_lab.emulator.dataplane.volume_size import PAGE_BYTES, PageCounter, fingerprint_volume
+from aurora_lab.emulator.dataplane.wal_archive import BackupArchive, BaseBackup, segment_number
 from aurora_lab.emulator.runtime.base import ServerStartError
 from support.small_cluster import (
     DATABASE,
@@ -29,29 +31,6 @@ from support.small_cluster import (
     wait_until_all_have,
 )
 
-
-def restored(ground: Ground, cluster: SmallCluster, image: Path, moment: float | None = None) -> list[int]:
-    """What table `t` has in a volume that is restored from an image, and that the volume can be written to."""
-    with ground.heir(cluster) as other:
-        other.plane.restore_volume(Source(image, moment), MASTER, DATABASE)
-        other.plane.restore_volume(Source(image, moment), MASTER, DATABASE)
-        other.plane.start_writer(other.one)
-        found = [row[0] for row in other.ask(other.one, "SELECT i FROM t ORDER BY i")]
-        other.ask(other.one, "INSERT INTO t VALUES (-1)")
-        other.plane.start_reader(other.two, other.one)
-        # What was restored has a backup of its own, from the same base on.
-        again = other.folder.with_name(f"{other.folder.name}.again")
-        other.plane.export(again)
-        try:
-            with ground.heir(cluster) as third:
-                third.plane.restore_volume(Source(again), MASTER)
-                third.plane.start_writer(third.one)
-                assert third.value(third.one, "SELECT count(*) FROM t") == len(found) + 1
-        finally:
-            other.runtime.remove_tree(again)
-        return found
-
-
 PAD_TO_END_OF_SEGMENT = """DO $$ BEGIN
     WHILE 1048576 - (pg_current_wal_insert_lsn() - '0/0') % 1048576 > 100 LOOP
         PERFORM pg_logical_emit_message(false, 'p', '');
@@ -59,20 +38,42 @@ PAD_TO_END_OF_SEGMENT = """DO $$ BEGIN
 END $$"""
 
 
+def restored(ground: Ground, cluster: SmallCluster, image: Path, moment: float | None = None) -> list[int]:
+    """What table `t` has in a volume that is restored from an image, and that the volume can be written to."""
+    with ground.heir(cluster) as other:
+        other.plane.restore_volume(RestoreSource(image, moment), MASTER, DATABASE)
+        other.plane.restore_volume(RestoreSource(image, moment), MASTER, DATABASE)
+        other.plane.start_writer(other.one)
+        found = [row[0] for row in other.ask(other.one, "SELECT i FROM t ORDER BY i")]
+        other.ask(other.one, "INSERT INTO t VALUES (-1)")
+        other.plane.start_reader(other.two, other.one)
+        # What was restored has a backup of its own, from the same base on.
+        again = other.folder.with_name(f"{other.folder.name}.again")
+        other.plane.export_image(again)
+        try:
+            with ground.heir(cluster) as third:
+                third.plane.restore_volume(RestoreSource(again), MASTER)
+                third.plane.start_writer(third.one)
+                assert third.value(third.one, "SELECT count(*) FROM t") == len(found) + 1
+        finally:
+            other.runtime.remove_tree(again)
+        return found
+
+
 def test_a_restore_whose_shutdown_checkpoint_spans_two_segments_opens(
     cluster: SmallCluster, embedded_ground: Ground, image: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster.start(readers=0)
     cluster.ask(cluster.one, "CREATE TABLE t AS SELECT 1 AS i")
-    cluster.plane.export(image / "now")
-    restore, keep, kept = replay.restore, wal.keep_only_checkpoint, []
+    cluster.plane.export_image(image / "now")
+    restore, keep, kept = wal_replay.restore_image, wal.trim_to_checkpoint, []
 
     def restore_and_pad(servers, *arguments):
         server = restore(servers, *arguments)
         stop = server.stop
 
         def pad_and_stop(mode: str) -> None:
-            with replay.administrator(servers, server)[0] as session:
+            with wal_replay.try_connect_as_admin(servers, server)[0] as session:
                 session.execute(PAD_TO_END_OF_SEGMENT)
             stop(mode)
 
@@ -81,10 +82,10 @@ def test_a_restore_whose_shutdown_checkpoint_spans_two_segments_opens(
 
     def keep_and_count(folder: Path, redo: str) -> None:
         keep(folder, redo)
-        kept.append(len(log_copies.finished(folder)))
+        kept.append(len(wal_files.complete_segments(folder)))
 
-    monkeypatch.setattr(replay, "restore", restore_and_pad)
-    monkeypatch.setattr(wal, "keep_only_checkpoint", keep_and_count)
+    monkeypatch.setattr(wal_replay, "restore_image", restore_and_pad)
+    monkeypatch.setattr(wal, "trim_to_checkpoint", keep_and_count)
     assert restored(embedded_ground, cluster, image / "now") == [1]
     assert 2 in kept
 
@@ -100,9 +101,9 @@ def test_a_volume_is_restored_as_it_was_at_any_moment(
     dropped = cluster.value(cluster.one, "SELECT extract(epoch FROM clock_timestamp())::float8")
     cluster.ask(cluster.one, "DROP TABLE t")
     cluster.ask(cluster.one, "CREATE TABLE t AS SELECT 3 AS i")
-    cluster.plane.export(image / "now")
-    cluster.plane.export(image / "then", moment)
-    assert cluster.plane.backup.archive.contents().latest >= dropped
+    cluster.plane.export_image(image / "now")
+    cluster.plane.export_image(image / "then", moment)
+    assert cluster.plane.backup.archive.manifest().latest >= dropped
     # Nothing lives on but what was exported.
     cluster.plane.delete()
     assert restored(embedded_ground, cluster, image / "then", moment) == [1]
@@ -122,7 +123,7 @@ def test_a_failover_does_not_interrupt_the_backup(
     cluster.ask(cluster.one, "INSERT INTO t VALUES (2)")
     cluster.plane.promote(cluster.two, cluster.one)
     cluster.ask(cluster.two, "INSERT INTO t VALUES (3)")
-    cluster.plane.export(image)
+    cluster.plane.export_image(image)
     assert restored(embedded_ground, cluster, image) == [1, 2, 3]
     assert restored(embedded_ground, cluster, image, before) == [1]
 
@@ -133,7 +134,7 @@ def test_newer_bases_take_the_place_of_old_log(
 ) -> None:
     cluster.start()
     plane, archive = cluster.plane, cluster.plane.backup.archive
-    plane.watch.tend(60.0)
+    plane.volume_monitor.reconcile(60.0)
     cluster.ask(cluster.one, "CREATE TABLE t AS SELECT generate_series(1, 3000) AS i")
     for _ in range(3):
         with plane.connect(cluster.one.resource_id) as administrator:
@@ -141,28 +142,28 @@ def test_newer_bases_take_the_place_of_old_log(
             administrator.execute("SELECT pg_switch_wal()")
         cluster.ask(cluster.one, "UPDATE t SET i = i")
     wait_until_all_have(cluster, cluster.one)
-    plane.watch.tend(60.0)
-    first, _ = archive.window() or (0.0, 0.0)
-    assert not archive.gap()
-    plane.backup.make_base()
-    oldest, newest = archive.contents().bases
+    plane.volume_monitor.reconcile(60.0)
+    first, _ = archive.restore_window() or (0.0, 0.0)
+    assert not archive.has_gap()
+    plane.backup.create_base_backup()
+    oldest, newest = archive.manifest().bases
     assert oldest.at == first
-    assert number(newest.first_log) > number(oldest.first_log)
+    assert segment_number(newest.first_log) > segment_number(oldest.first_log)
     cluster.ask(cluster.one, "DELETE FROM t WHERE i > 2")
-    plane.export(image)
-    plane.backup.tend(0.0)
-    assert len(archive.contents().bases) == 2, "it is still needed"
-    rubbish = archive.log / ".segment.new-0000"
+    plane.export_image(image)
+    plane.backup.reconcile(0.0)
+    assert len(archive.manifest().bases) == 2, "it is still needed"
+    rubbish = archive.segment_dir / ".segment.new-0000"
     rubbish.touch()
     os.utime(rubbish, (0, 0))
-    plane.backup.tend(time.time())
-    assert archive.contents().bases == (newest,)
-    assert {number(name) for name in archive.segments()} >= {number(newest.first_log)}
-    assert min(archive.segments())[8:] == newest.first_log[8:]
+    plane.backup.reconcile(time.time())
+    assert archive.manifest().bases == (newest,)
+    assert {segment_number(name) for name in archive.segment_names()} >= {segment_number(newest.first_log)}
+    assert min(archive.segment_names())[8:] == newest.first_log[8:]
     assert [Path(newest.data)] == list((archive.folder / "bases").iterdir())
     assert not rubbish.exists()
     with pytest.raises(BackupError, match="does not reach back"):
-        plane.export(image.with_name("never"), first)
+        plane.export_image(image.with_name("never"), first)
     assert restored(embedded_ground, cluster, image) == [1, 2]
 
 
@@ -172,18 +173,18 @@ def test_log_that_is_missing_makes_it_begin_anew(
 ) -> None:
     cluster.start(readers=1)
     archive = cluster.plane.backup.archive
-    began = archive.window()
+    began = archive.restore_window()
     cluster.ask(cluster.one, "CREATE TABLE t AS SELECT 1 AS i")
     # Written and lost again before it was backed up.
     forget_log(cluster, cluster.one)
-    cluster.plane.watch.tend(60.0)
-    assert archive.gap()
-    cluster.plane.backup.tend(0.0)
-    assert not archive.gap()
+    cluster.plane.volume_monitor.reconcile(60.0)
+    assert archive.has_gap()
+    cluster.plane.backup.reconcile(0.0)
+    assert not archive.has_gap()
     assert began is not None
-    assert (archive.window() or (0.0, 0.0))[0] > began[0]
+    assert (archive.restore_window() or (0.0, 0.0))[0] > began[0]
     cluster.ask(cluster.one, "INSERT INTO t VALUES (2)")
-    cluster.plane.export(image)
+    cluster.plane.export_image(image)
     assert restored(embedded_ground, cluster, image) == [1, 2]
 
 
@@ -191,7 +192,7 @@ def test_a_volume_that_nobody_has_opened_can_be_restored(
     cluster: SmallCluster, embedded_ground: Ground, image: Path
 ) -> None:
     cluster.plane.create_volume(MASTER, DATABASE)
-    cluster.plane.export(image)
+    cluster.plane.export_image(image)
     with embedded_ground.restored(cluster, image) as other:
         assert other.value(other.one, "SELECT 1") == 1
 
@@ -200,26 +201,26 @@ def test_log_is_kept_by_the_nodes_until_it_is_backed_up(
     cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster.start()
-    monkeypatch.setattr("aurora_lab.emulator.dataplane.storage_nodes.KEPT_SEGMENTS", 1)
+    monkeypatch.setattr("aurora_lab.emulator.dataplane.storage_nodes.MIN_RETAINED_SEGMENTS", 1)
     plane, archive = cluster.plane, cluster.plane.backup.archive
     with plane.connect(cluster.one.resource_id) as administrator:
         for _ in range(4):
             administrator.execute("SELECT pg_switch_wal()")
             administrator.execute("SELECT txid_current()")
     wait_until_all_have(cluster, cluster.one)
-    copy = plane.nodes.copy("a1")
+    copy = plane.nodes.wal_dir("a1")
     until(
         lambda: len([file for file in copy.iterdir() if len(file.name) == 24]) >= 4, "segments are finished"
     )
     finished = {file.name for file in copy.iterdir() if len(file.name) == 24}
-    monkeypatch.setattr(plane.backup, "take", lambda _writer: None)
-    plane.watch.tend(60.0)
+    monkeypatch.setattr(plane.backup, "archive_commits", lambda _writer: None)
+    plane.volume_monitor.reconcile(60.0)
     assert {file.name for file in copy.iterdir()} >= finished
     monkeypatch.undo()
-    monkeypatch.setattr("aurora_lab.emulator.dataplane.storage_nodes.KEPT_SEGMENTS", 1)
-    plane.watch.tend(60.0)
+    monkeypatch.setattr("aurora_lab.emulator.dataplane.storage_nodes.MIN_RETAINED_SEGMENTS", 1)
+    plane.volume_monitor.reconcile(60.0)
     assert not {file.name for file in copy.iterdir()} >= finished
-    assert set(archive.segments()) >= finished
+    assert set(archive.segment_names()) >= finished
 
 
 @pytest.mark.ci("long scenes")
@@ -232,14 +233,14 @@ def test_a_restore_from_damaged_log_is_no_restore(
             administrator.execute("SELECT pg_switch_wal()")
             administrator.execute("CREATE TABLE IF NOT EXISTS t AS SELECT 1 AS i")
     wait_until_all_have(cluster, cluster.one)
-    cluster.plane.export(image)
+    cluster.plane.export_image(image)
     damaged = sorted(file for file in (image / "log").iterdir() if len(file.name) == 24)[-2]
     size = damaged.stat().st_size
     damaged.unlink()  # It is a link.
     damaged.write_bytes(bytes(size))
     with embedded_ground.heir(cluster) as other:
         with pytest.raises(BackupError, match="is damaged"):
-            other.plane.restore_volume(Source(image), MASTER)
+            other.plane.restore_volume(RestoreSource(image), MASTER)
         assert not other.plane.has_volume()
 
 
@@ -249,49 +250,49 @@ def test_a_base_is_found_where_the_home_has_moved(embedded_ground: Ground, tmp_p
     for place in ("template/17.10-abc/data", f"{backup}/bases/d1"):
         (before / place / "global").mkdir(parents=True)
         (before / place / "global" / "pg_control").write_bytes(bytes(8))  # how a base is known
-        archive = Archive(embedded_ground.runtime, before / backup)
-        archive.replace_bases(Base(str(before / place), "", "", 0.0))
+        archive = BackupArchive(embedded_ground.runtime, before / backup)
+        archive.replace_bases(BaseBackup(str(before / place), "", "", 0.0))
         before.rename(after)
-        (moved,) = Archive(embedded_ground.runtime, after / backup).contents().bases
+        (moved,) = BackupArchive(embedded_ground.runtime, after / backup).manifest().bases
         assert moved.data == str(after / place)
         after.rename(before)
 
 
-@pytest.mark.parametrize("kind", [Archive, MySqlArchive])
+@pytest.mark.parametrize("kind", [BackupArchive, MySqlArchive])
 def test_a_clock_that_was_ahead_leaves_no_moment_to_come(
-    embedded_ground: Ground, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, kind: type[Archive]
+    embedded_ground: Ground, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, kind: type[BackupArchive]
 ) -> None:
     now, week = time.time(), 7 * 86_400.0
     (tmp_path / "base/global").mkdir(parents=True)
     (tmp_path / "base/global/pg_control").write_bytes(bytes(8))
-    base = Base(str(tmp_path / "base"), "0" * 24, "0" * 24, now - 60)
+    base = BaseBackup(str(tmp_path / "base"), "0" * 24, "0" * 24, now - 60)
     archive = kind(embedded_ground.runtime, tmp_path / "backup")
-    archive.begin(base)
+    archive.initialize(base)
     with monkeypatch.context() as ahead:
-        ahead.setattr("aurora_lab.emulator.dataplane.archive.time", lambda: now + week)
-        archive.note(now + week, {})
-        assert archive.window() == (now - 60, now + week)
+        ahead.setattr("aurora_lab.emulator.dataplane.wal_archive.time", lambda: now + week)
+        archive.record_archived(now + week, {})
+        assert archive.restore_window() == (now - 60, now + week)
     again = kind(embedded_ground.runtime, tmp_path / "backup")
     for each in (archive, again):
-        each.note(now + 0.001, {})
-        found = each.window()
+        each.record_archived(now + 0.001, {})
+        found = each.restore_window()
         assert found is not None
         assert found[0] == now - 60
         assert now < found[1] <= time.time()
 
 
-@pytest.mark.parametrize(("kind", "kept"), [(Archive, [0, 2, 4, 6]), (MySqlArchive, [0, 3, 5, 6])])
+@pytest.mark.parametrize(("kind", "kept"), [(BackupArchive, [0, 2, 4, 6]), (MySqlArchive, [0, 3, 5, 6])])
 def test_a_backup_has_four_copies_of_the_volume_at_most(
-    embedded_ground: Ground, tmp_path: Path, kind: type[Archive], kept: list[int]
+    embedded_ground: Ground, tmp_path: Path, kind: type[BackupArchive], kept: list[int]
 ) -> None:
     """In Aurora MySQL, no log leads to a volume that was set back, so its copy stays."""
     set_back = 3
     archive = kind(embedded_ground.runtime, tmp_path / "backup")
     for each in range(7):
-        (data := archive.new_base()).mkdir(parents=True)
+        (data := archive.new_base_path()).mkdir(parents=True)
         log = "" if each == set_back and kind is MySqlArchive else f"{each:024}"
-        archive.add_base(Base(str(data), f"{each:024}", log, 1000.0 + each))
-    assert [int(base.first_log) for base in archive.contents().bases] == kept
+        archive.add_base(BaseBackup(str(data), f"{each:024}", log, 1000.0 + each))
+    assert [int(base.first_log) for base in archive.manifest().bases] == kept
 
 
 def write_segments(cluster: SmallCluster, *numbers: int) -> float:
@@ -302,13 +303,13 @@ def write_segments(cluster: SmallCluster, *numbers: int) -> float:
             administrator.execute("CHECKPOINT")
             administrator.execute("SELECT pg_switch_wal()")
     wait_until_all_have(cluster, cluster.one)
-    cluster.plane.watch.tend(60.0)
+    cluster.plane.volume_monitor.reconcile(60.0)
     return time.time()
 
 
 def rows_of(ground: Ground, cluster: SmallCluster, image: Path, moment: float | None = None) -> list[int]:
     with ground.heir(cluster) as other:
-        other.plane.restore_volume(Source(image, moment), MASTER, DATABASE)
+        other.plane.restore_volume(RestoreSource(image, moment), MASTER, DATABASE)
         other.plane.start_writer(other.one)
         return [row[0] for row in other.ask(other.one, "SELECT i FROM t ORDER BY i")]
 
@@ -321,20 +322,24 @@ def content(folder: Path) -> dict[Path, int]:
 def test_a_large_volume_has_one_base_that_moves_forward(
     cluster: SmallCluster, embedded_ground: Ground, image: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for name, value in (("BASE_BYTES", 1 << 20), ("LARGE_BYTES", 0), ("MOST_LOG_BYTES", 4 << 20)):
+    for name, value in (
+        ("BASE_INTERVAL_BYTES", 1 << 20),
+        ("LARGE_VOLUME_BYTES", 0),
+        ("MAX_ARCHIVE_BYTES", 4 << 20),
+    ):
         monkeypatch.setattr(backup, name, value)
-    monkeypatch.setattr(replay, "MOST_LOG_BYTES", 4 << 20)
-    monkeypatch.setattr(backup, "shares_blocks", lambda _folder: False)
+    monkeypatch.setattr(replay, "MAX_ARCHIVE_BYTES", 4 << 20)
+    monkeypatch.setattr(backup, "supports_reflinks", lambda _folder: False)
     cluster.start()
     plane, archive = cluster.plane, cluster.plane.backup.archive
     write_segments(cluster, 1, 2)
-    plane.backup.tend(0.0)
-    first = archive.contents().bases[-1]
-    plane.export(image / "before")
+    plane.backup.reconcile(0.0)
+    first = archive.manifest().bases[-1]
+    plane.export_image(image / "before")
     before = content(image / "before")
     write_segments(cluster, 3, 4, 5)
-    plane.backup.tend(0.0)
-    assert archive.contents().bases == (first,), "no second copy, and no log is given up yet"
+    plane.backup.reconcile(0.0)
+    assert archive.manifest().bases == (first,), "no second copy, and no log is given up yet"
     too_early = write_segments(cluster, 6)
     write_segments(cluster, 7)
     moment = write_segments(cluster, 8, 9)
@@ -345,22 +350,22 @@ def test_a_large_volume_has_one_base_that_moves_forward(
             found[0].close()
         server.kill()
 
-    administrator = replay.administrator
+    administrator = wal_replay.try_connect_as_admin
     with monkeypatch.context() as patch:
-        patch.setattr(replay, "administrator", die)
+        patch.setattr(wal_replay, "try_connect_as_admin", die)
         with pytest.raises(ClusterError, match="has ended"):
-            plane.backup.tend(0.0)
-    plane.export(image / "interrupted")
-    cluster.new_plane().backup.tend(0.0)
-    archive = Archive(cluster.runtime, archive.folder)
-    (moved,) = archive.contents().bases
+            plane.backup.reconcile(0.0)
+    plane.export_image(image / "interrupted")
+    cluster.new_plane().backup.reconcile(0.0)
+    archive = BackupArchive(cluster.runtime, archive.folder)
+    (moved,) = archive.manifest().bases
     assert [Path(moved.data)] == list((archive.folder / "bases").iterdir()) == [Path(first.data)]
-    assert archive.log_bytes(moved.end_log) == 3 << 20
-    assert archive.log_bytes() <= 5 << 20
+    assert archive.archived_bytes(moved.end_log) == 3 << 20
+    assert archive.archived_bytes() <= 5 << 20
     assert too_early < moved.at < moment
     with pytest.raises(BackupError, match="does not reach back"):
-        archive.export(image / "never", too_early)
-    archive.export(image / "after", None)
+        archive.export_image(image / "never", too_early)
+    archive.export_image(image / "after", None)
     assert rows_of(embedded_ground, cluster, image / "after", moved.at)[:7] == list(range(1, 8))
     assert rows_of(embedded_ground, cluster, image / "after", moment) == list(range(1, 10))
     assert rows_of(embedded_ground, cluster, image / "interrupted") == list(range(1, 11))
@@ -371,39 +376,39 @@ def test_a_large_volume_has_one_base_that_moves_forward(
 def test_a_large_base_that_no_log_leads_on_from_goes_before_the_next_comes(
     cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(backup, "LARGE_BYTES", 0)
+    monkeypatch.setattr(backup, "LARGE_VOLUME_BYTES", 0)
     cluster.start()
     plane, archive = cluster.plane, cluster.plane.backup.archive
     write_segments(cluster, 1, 2)
-    plane.backup.make_base()
+    plane.backup.create_base_backup()
     forget_log(cluster, cluster.one)
-    plane.watch.tend(60.0)
-    copy, meanwhile = replay.base_backup, []
+    plane.volume_monitor.reconcile(60.0)
+    copy, meanwhile = wal_replay.take_base_backup, []
 
     def base_backup(*asked: Any) -> str:
-        meanwhile.append((archive.window(), list(archive.folder.glob("bases/*"))))
+        meanwhile.append((archive.restore_window(), list(archive.folder.glob("bases/*"))))
         return copy(*asked)
 
-    monkeypatch.setattr(replay, "base_backup", base_backup)
-    plane.backup.tend(0.0)
+    monkeypatch.setattr(wal_replay, "take_base_backup", base_backup)
+    plane.backup.reconcile(0.0)
     assert meanwhile == [(None, [])]
-    assert not archive.gap()
+    assert not archive.has_gap()
 
 
 def test_a_large_rds_instance_is_copied_once_and_after_a_bulk_load(
     cluster: SmallCluster, embedded_ground: Ground, image: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for name, value in (("LARGE_BYTES", 1), ("BULK_BYTES", 1 << 20), ("KEPT_BYTES", 4 << 20)):
-        monkeypatch.setattr(database, name, value)
-    plane = cluster.plane = database.DatabasePlane(
+    for name, value in (("LARGE_VOLUME_BYTES", 1), ("BULK_LOAD_BYTES", 1 << 20), ("WAL_KEEP_BYTES", 4 << 20)):
+        monkeypatch.setattr(rds_backup, name, value)
+    plane = cluster.plane = rds_plane.RdsInstancePlane(
         cluster.runtime, cluster.folder, cluster.template, *cluster.tls, cluster.password
     )
     plane.create_volume(MASTER, DATABASE)
     plane.start_writer(cluster.one)
     cluster.ask(cluster.one, "CREATE TABLE t (i int)")
-    its, server = database.DatabaseBackup(cluster.runtime, plane, cluster.folder / "its"), cluster.one.name
-    its.take(server)
-    copy, bases_meanwhile = replay.base_backup, []
+    its, server = rds_backup.RdsWalArchiver(cluster.runtime, plane, cluster.folder / "its"), cluster.one.name
+    its.archive_commits(server)
+    copy, bases_meanwhile = wal_replay.take_base_backup, []
 
     def base_backup(*asked: Any) -> str:
         bases_meanwhile.append(list(its.archive.folder.glob("bases/*")))
@@ -415,19 +420,19 @@ def test_a_large_rds_instance_is_copied_once_and_after_a_bulk_load(
                 cluster.ask(cluster.one, "INSERT INTO t VALUES (1)")
                 ((last,),) = administrator.execute("SELECT pg_walfile_name(pg_switch_wal() - 1)")
         if outruns:
-            (plane.layout.data(server) / "pg_wal" / last).unlink()
-        assert not its.tend(server, 0.0)
-        return its.archive.contents().latest
+            (plane.layout.data_dir(server) / "pg_wal" / last).unlink()
+        assert not its.reconcile(server, 0.0)
+        return its.archive.manifest().latest
 
-    monkeypatch.setattr(replay, "base_backup", base_backup)
-    first = its.archive.contents().latest
+    monkeypatch.setattr(wal_replay, "take_base_backup", base_backup)
+    first = its.archive.manifest().latest
     assert first < (kept_up := latest_after_load(3, outruns=False))
     assert latest_after_load(6, outruns=True) == latest_after_load(3, outruns=False) == kept_up
     assert bases_meanwhile == []
     cluster.ask(cluster.one, "INSERT INTO t VALUES (2)")
-    assert its.tend(server, 0.0)
+    assert its.reconcile(server, 0.0)
     assert bases_meanwhile == [[]]
-    its.export(image, server, None)
+    its.export_image(image, server, None)
     assert rows_of(embedded_ground, cluster, image) == [*[1] * 12, 2]
 
 
@@ -435,47 +440,47 @@ def test_a_large_rds_instance_is_copied_once_and_after_a_bulk_load(
 def test_after_a_pause_a_restore_has_next_to_nothing_to_replay(
     cluster: SmallCluster, embedded_ground: Ground, image: Path, monkeypatch: pytest.MonkeyPatch, shares: bool
 ) -> None:
-    monkeypatch.setattr(backup, "QUIET_BYTES", 8 << 20)
-    monkeypatch.setattr(backup, "QUIET_SECONDS", 3600.0)
-    monkeypatch.setattr(backup, "shares_blocks", lambda _folder: shares)
+    monkeypatch.setattr(backup, "IDLE_BASE_BYTES", 8 << 20)
+    monkeypatch.setattr(backup, "MIN_IDLE_SECONDS", 3600.0)
+    monkeypatch.setattr(backup, "supports_reflinks", lambda _folder: shares)
     cluster.start()
     plane, archive = cluster.plane, cluster.plane.backup.archive
     write_segments(cluster, 1)
-    assert plane.backup.tend(0.0), "too little log to wait for a pause"
+    assert plane.backup.reconcile(0.0), "too little log to wait for a pause"
     cluster.ask(cluster.one, "CREATE TABLE big AS SELECT repeat('x', 1000) FROM generate_series(1, 15000)")
-    plane.watch.tend(60.0)
-    assert not plane.backup.tend(0.0)
-    assert len(archive.contents().bases) == 1
-    os.utime(archive.log, (0, 0))
-    assert plane.backup.tend(0.0)
-    _, newest = archive.contents().bases
-    assert archive.log_bytes(newest.first_log) <= 1 << 20
+    plane.volume_monitor.reconcile(60.0)
+    assert not plane.backup.reconcile(0.0)
+    assert len(archive.manifest().bases) == 1
+    os.utime(archive.segment_dir, (0, 0))
+    assert plane.backup.reconcile(0.0)
+    _, newest = archive.manifest().bases
+    assert archive.archived_bytes(newest.first_log) <= 1 << 20
     assert not list(Path(newest.data).glob("pg_wal/0*")), "the log is in the backup once"
     cluster.ask(cluster.one, "INSERT INTO t SELECT count(*) FROM big")
-    plane.export(image)
+    plane.export_image(image)
     assert rows_of(embedded_ground, cluster, image) == [1, 15000]
 
 
 def test_a_base_is_worth_its_copy_after_half_its_size_in_log(embedded_ground: Ground, tmp_path: Path) -> None:
-    archive = Archive(embedded_ground.runtime, tmp_path / "backup")
+    archive = BackupArchive(embedded_ground.runtime, tmp_path / "backup")
     (data := tmp_path / "base").mkdir()
     (data / "table").write_bytes(bytes(1000))
-    archive.begin(Base(str(data), "0" * 24, "0" * 24, 1.0))
-    assert [archive.is_worth_a_base(log, 100) for log in (100, 500, 501)] == [False, False, True]
-    assert not archive.is_worth_a_base(600, 600)
+    archive.initialize(BaseBackup(str(data), "0" * 24, "0" * 24, 1.0))
+    assert [archive.is_base_backup_due(log, 100) for log in (100, 500, 501)] == [False, False, True]
+    assert not archive.is_base_backup_due(600, 600)
 
 
 def test_an_idle_backup_is_written_until_it_covers_the_last_commit(
     embedded_ground: Ground, tmp_path: Path
 ) -> None:
-    archive = Archive(embedded_ground.runtime, tmp_path / "backup")
-    archive.note(100.0, {})
-    archive.note(101.0, {})
+    archive = BackupArchive(embedded_ground.runtime, tmp_path / "backup")
+    archive.record_archived(100.0, {})
+    archive.record_archived(101.0, {})
     kept = []
     for moment in (102.0, 120.0, 500.0):
-        archive.note_nothing_new(moment)
-        assert archive.contents().latest == moment
-        kept.append(Archive(archive.runtime, archive.folder).contents().latest)
+        archive.extend_restore_window(moment)
+        assert archive.manifest().latest == moment
+        kept.append(BackupArchive(archive.runtime, archive.folder).manifest().latest)
     assert kept == [100.0, 120.0, 120.0]
 
 
@@ -483,50 +488,58 @@ def test_a_base_that_is_being_made_can_be_abandoned(cluster: SmallCluster) -> No
     cluster.start()
     plane, archive = cluster.plane, cluster.plane.backup.archive
     write_segments(cluster, 1, 2)
-    endless = archive.log / archive.segments()[-2]
+    endless = archive.segment_dir / archive.segment_names()[-2]
     endless.unlink()
     os.mkfifo(endless)  # Its reader waits for good.
     endless.chmod(0o666)
     with ThreadPoolExecutor(1) as threads:
-        making = threads.submit(plane.backup.make_base)
-        until(lambda: cluster.runtime.strays(plane.layout.volume, ()), "a server replays")
-        until(lambda: plane.abandon() or making.done(), "it has ended")
+        making = threads.submit(plane.backup.create_base_backup)
+        until(lambda: cluster.runtime.find_orphans(plane.layout.volume, ()), "a server replays")
+        until(lambda: plane.abort_operation() or making.done(), "it has ended")
         assert isinstance(making.exception(), (ClusterError, ServerStartError, OSError))
-    assert not cluster.runtime.strays(plane.layout.volume, ())
-    assert len(archive.contents().bases) == 1
+    assert not cluster.runtime.find_orphans(plane.layout.volume, ())
+    assert len(archive.manifest().bases) == 1
     assert cluster.value(cluster.one, "SELECT count(*) FROM t") == 2
 
 
 def test_a_node_that_receives_a_segment_again_leaves_the_backup_as_it_is(
     embedded_ground: Ground, tmp_path: Path
 ) -> None:
-    archive = Archive(embedded_ground.runtime, tmp_path / "backup")
+    archive = BackupArchive(embedded_ground.runtime, tmp_path / "backup")
     segment = tmp_path / "a1" / f"{1:08}{5:016}"
-    for folder in (archive.log, segment.parent):
+    for folder in (archive.segment_dir, segment.parent):
         folder.mkdir(parents=True)
     segment.write_text("finished")
     archive.link_segment(segment)
-    assert (archive.log / segment.name).samefile(segment)
-    log_copies.cut(segment.parent, segment.name)
+    assert (archive.segment_dir / segment.name).samefile(segment)
+    wal_files.truncate_after_segment(segment.parent, segment.name)
     (reopened,) = segment.parent.iterdir()
     assert (reopened.suffix, reopened.read_text()) == (".partial", "finished")
     reopened.write_text("received again")
-    assert (archive.log / segment.name).read_text() == "finished"
+    assert (archive.segment_dir / segment.name).read_text() == "finished"
 
 
 def test_a_clone_counts_pages_by_their_place_in_the_log(tmp_path: Path) -> None:
     def pages(*positions: int) -> bytes:
-        return b"".join(struct.pack("=II", 0, position).ljust(PAGE, b"x") for position in positions)
+        return b"".join(struct.pack("=II", 0, position).ljust(PAGE_BYTES, b"x") for position in positions)
 
     table, free_space = tmp_path / "base/5/16400", tmp_path / "base/5/16400_fsm"
     table.parent.mkdir(parents=True)
     table.write_bytes(pages(10, 20, 30))
     free_space.write_bytes(pages(0, 0))
     os.utime(table, (0, 0))
-    fork = fingerprint(tmp_path, 30)
+    fork = fingerprint_volume(tmp_path, 30)
     digests = (hashlib.blake2b(pages(each), digest_size=8).hexdigest() for each in (10, 20, 30))
     of_earlier_release = {**fork, "base/5/16400": "".join(digests)}
-    assert Pages(fork).used(tmp_path) == Pages(of_earlier_release).used(tmp_path) == 0
+    assert (
+        PageCounter(fork).unshared_bytes(tmp_path)
+        == PageCounter(of_earlier_release).unshared_bytes(tmp_path)
+        == 0
+    )
     table.write_bytes(pages(10, 31, 30, 0))
-    free_space.write_bytes(pages(0) + bytes(PAGE))
-    assert Pages(fork).used(tmp_path) == Pages(of_earlier_release).used(tmp_path) == 3 * PAGE
+    free_space.write_bytes(pages(0) + bytes(PAGE_BYTES))
+    assert (
+        PageCounter(fork).unshared_bytes(tmp_path)
+        == PageCounter(of_earlier_release).unshared_bytes(tmp_path)
+        == 3 * PAGE_BYTES
+    )

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import psycopg
 import pytest
 
-from aurora_lab.emulator.runtime.binaries import OFFERED
+from aurora_lab.emulator.runtime.extensions import TRUSTED_EXTENSIONS
 from support.small_cluster import MASTER, SmallCluster, shared_on_each_runtime
 
 ALWAYS_OFFERED = ("btree_gin", "citext", "cube", "fuzzystrmatch", "hstore", "intarray", "ltree", "pg_trgm")
@@ -33,7 +33,7 @@ def master(shared: SmallCluster) -> Iterator[psycopg.Connection[tuple[object, ..
 def test_the_master_user_creates_them(master: psycopg.Connection[tuple[object, ...]]) -> None:
     offered = master.execute("SELECT setting FROM pg_settings WHERE name = 'rds.extensions'").fetchone()
     assert offered is not None
-    names = {*OFFERED, *ALWAYS_OFFERED}
+    names = {*TRUSTED_EXTENSIONS, *ALWAYS_OFFERED}
     assert names <= set(str(offered[0]).split(", "))
     refused = {}
     for name in sorted(names):
@@ -73,7 +73,7 @@ def test_they_can_be_used(shared: SmallCluster, master: psycopg.Connection[tuple
     assert master.execute("SELECT pg_prewarm('measured') > 0").fetchone() == (True,)
     assert master.execute("SELECT count(*) > 0 FROM pg_buffercache").fetchone() == (True,)
     master.execute("SELECT bt_index_check('measured_pkey')")
-    server = shared.plane.server(shared.one.resource_id)
+    server = shared.plane.find_server(shared.one.resource_id)
     assert server is not None
     host, port = server.peer_address
     master.execute(
@@ -94,7 +94,7 @@ def test_no_extension_leads_to_the_administrator(
 ) -> None:
     # The servers can read a file with passwords, whose name is no secret. Nobody may log in by it.
     master.execute("CREATE EXTENSION dblink")
-    server = shared.plane.server(shared.one.resource_id)
+    server = shared.plane.find_server(shared.one.resource_id)
     assert server is not None
     host, port = server.peer_address
     passfile = shared.plane.layout.passfile
@@ -110,7 +110,7 @@ def test_no_extension_leads_to_the_administrator(
 def test_nobody_subscribes_by_the_servers_passwords(
     shared: SmallCluster, master: psycopg.Connection[tuple[object, ...]]
 ) -> None:
-    server = shared.plane.server(shared.one.resource_id)
+    server = shared.plane.find_server(shared.one.resource_id)
     assert server is not None
     host, port = server.peer_address
     passfile = shared.plane.layout.passfile

@@ -11,7 +11,7 @@ from typing import Any
 import psycopg
 import pytest
 
-from aurora_lab.emulator.dataplane.quorum import NAMES
+from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from aurora_lab.emulator.dataplane.types import InstanceSpec, TopologyRow
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.binaries import find_binaries
@@ -101,7 +101,7 @@ def test_a_readers_session_stays_the_same_and_is_the_one_published(cluster: Smal
     sessions = {status(cluster, each)["two"]["session_id"] for each in (cluster.one, cluster.two)}
     assert len(sessions) == 1
     session = str(uuid.uuid4())
-    cluster.plane.publish(
+    cluster.plane.publish_topology(
         [
             TopologyRow("one", cluster.one.resource_id, "writer"),
             TopologyRow("two", cluster.two.resource_id, "reader", session, 1234.5),
@@ -199,7 +199,7 @@ def test_any_user_may_ask_in_any_database(cluster: SmallCluster) -> None:
 def test_a_crash_is_answered_by_a_restart_in_place(cluster: SmallCluster) -> None:
     cluster.start(readers=1)
     cluster.ask(cluster.one, "CREATE TABLE kept AS SELECT generate_series(1, 10) AS i")
-    server = cluster.plane.server(cluster.one.resource_id)
+    server = cluster.plane.find_server(cluster.one.resource_id)
     assert server is not None
     with cluster.connect(cluster.two) as reading:
         for kind in ("instance", "dispatcher", "Node"):
@@ -210,7 +210,7 @@ def test_a_crash_is_answered_by_a_restart_in_place(cluster: SmallCluster) -> Non
                 with pytest.raises(psycopg.OperationalError):
                     bystander.execute("SELECT 1")
             assert reading.execute("SELECT 1").fetchone() == (1,), "readers stay open"
-            assert server.running(), "it was restarted in place, by itself"
+            assert server.is_running(), "it was restarted in place, by itself"
     assert cluster.value(cluster.one, "SELECT count(*) FROM kept") == 10
     cluster.ask(cluster.one, "INSERT INTO kept VALUES (11)")
     until(lambda: cluster.value(cluster.two, "SELECT count(*) FROM kept") == 11, "the reader follows")
@@ -289,9 +289,9 @@ def test_only_rds_superuser_injects_and_only_by_auroras_functions(shared: SmallC
 
 def test_the_volume_has_a_disk_for_each_storage_node(shared: SmallCluster) -> None:
     ((disks, nodes),) = shared.ask(shared.two, "SELECT disks, nodes FROM aurora_show_volume_status()")
-    assert disks == nodes == len(NAMES)
+    assert disks == nodes == len(NODE_NAMES)
     indexed = f"SELECT (aurora_lab_node_at(i, false))[1] FROM generate_series(0, {nodes - 1}) AS i"
-    assert shared.ask(shared.one, indexed) == [(name,) for name in NAMES]
+    assert shared.ask(shared.one, indexed) == [(name,) for name in NODE_NAMES]
 
 
 def test_statistics_are_postgresqls_and_show_a_user_no_more(shared: SmallCluster, visitor: str) -> None:
@@ -367,7 +367,7 @@ def test_postgresqls_own_tools_see_nothing_odd(shared: SmallCluster, command: li
         binaries = find_binaries()
     except RuntimeUnavailableError as error:
         pytest.skip(f"no client tools on this machine: {error}")
-    server = shared.plane.server(shared.one.resource_id)
+    server = shared.plane.find_server(shared.one.resource_id)
     assert server is not None
     environment = {
         "PATH": "/usr/bin:/bin",

@@ -7,14 +7,15 @@ from time import monotonic
 
 import psycopg
 
-from aurora_lab.emulator.dataplane.global_plane import GlobalPlane, Link
+from aurora_lab.emulator.dataplane.global_plane import GlobalPlane
+from aurora_lab.emulator.dataplane.replication_link import ReplicationLink
 from support.small_cluster import SmallCluster, until
 
 
 def test_what_a_stream_says_arrives_late_and_never_once_the_link_is_cut() -> None:
     lag = 0.25
     with socket.create_server(("127.0.0.1", 0)) as listening:
-        link = Link("127.0.0.1", listening.getsockname, lag)
+        link = ReplicationLink("127.0.0.1", listening.getsockname, lag)
         try:
             with socket.create_connection(link.address, 5.0) as standby:
                 writer, _ = listening.accept()
@@ -43,15 +44,15 @@ def test_commits_wait_while_they_are_held(cluster: SmallCluster) -> None:
     cluster.start()
     plane = GlobalPlane(cluster.runtime, cluster.folder, cluster.template, *cluster.tls, cluster.password)
     cluster.ask(cluster.one, "CREATE TABLE paid (id int)")
-    assert plane.hold_commits(True)
-    assert not plane.hold_commits(True)
+    assert plane.set_commits_blocked(True)
+    assert not plane.set_commits_blocked(True)
     with cluster.connect(cluster.one) as learner:
         pid = learner.info.backend_pid
         learner.pgconn.send_query(b"INSERT INTO paid VALUES (1)")
         waits = "SELECT wait_event = 'SyncRep' FROM pg_stat_activity WHERE pid = %s"
         with plane.connect(cluster.one.resource_id) as administrator:
             until(lambda: administrator.execute(waits, [pid]).fetchone() == (True,), "the commit waits")
-        assert plane.hold_commits(False)
+        assert plane.set_commits_blocked(False)
         result = learner.pgconn.get_result()
         assert result is not None
         assert result.status == psycopg.pq.ExecStatus.COMMAND_OK

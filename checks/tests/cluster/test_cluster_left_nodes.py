@@ -7,10 +7,10 @@ from pathlib import Path
 import psutil
 import pytest
 
-from aurora_lab.emulator.dataplane import log_copies
-from aurora_lab.emulator.dataplane.quorum import NAMES
+from aurora_lab.emulator.dataplane import wal_files
+from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from aurora_lab.emulator.runtime import processes
-from aurora_lab.emulator.runtime.processes import LocalProgram, local_programs
+from aurora_lab.emulator.runtime.background_tools import LocalBackgroundTool, find_local_tools
 from support.small_cluster import COUNT, INSERT, SmallCluster, made, on_each_runtime, undo, until
 
 pytestmark = pytest.mark.ci("the volume after crashes", unless="aurora_lab/emulator/dataplane/")
@@ -18,8 +18,8 @@ pytestmark = pytest.mark.ci("the volume after crashes", unless="aurora_lab/emula
 
 def process_of(cluster: SmallCluster, node: str) -> psutil.Process:
     """The process of a storage node, looked up past the plane."""
-    copy = str(cluster.plane.nodes.copy(node))
-    for pid, command in list(processes.command_lines()):
+    copy = str(cluster.plane.nodes.wal_dir(node))
+    for pid, command in list(processes.scan_command_lines()):
         if command[1:3] == ["-D", copy] and Path(command[0]).name == "pg_receivewal":
             return psutil.Process(pid)
     raise AssertionError(f"{node} has no process")
@@ -42,20 +42,20 @@ def test_an_undo_that_was_cut_short_leaves_no_node_frozen(
     cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     made(cluster)
-    cluster.plane.nodes.fault("a1", "pause")
+    cluster.plane.nodes.inject_fault("a1", "pause")
     with monkeypatch.context() as patch:
-        kind = type(cluster.runtime.programs(cluster.folder)[cluster.plane.nodes.copy("a1")])
+        kind = type(cluster.runtime.find_background_tools(cluster.folder)[cluster.plane.nodes.wal_dir("a1")])
         patch.setattr(kind, "thaw", die)
         with pytest.raises(KeyboardInterrupt):
-            cluster.plane.nodes.undo("a1")
+            cluster.plane.nodes.clear_fault("a1")
     started_again(cluster)
     # The fault stands, or it does not: then the node must not.
     if "a1" in cluster.plane.nodes.records.faults():
         undo(cluster, "a1")
-    cluster.plane.watch.tend(60.0)
-    assert not processes.frozen(process_of(cluster, "a1"))
-    for node in NAMES[1:3]:
-        cluster.plane.nodes.fault(node, "kill")
+    cluster.plane.volume_monitor.reconcile(60.0)
+    assert not processes.is_frozen(process_of(cluster, "a1"))
+    for node in NODE_NAMES[1:3]:
+        cluster.plane.nodes.inject_fault(node, "kill")
     cluster.ask(cluster.one, INSERT)
     assert cluster.value(cluster.one, COUNT) == 1, "it counts for the quorum"
 
@@ -64,8 +64,8 @@ def test_a_node_that_was_left_frozen_goes_on(cluster: SmallCluster) -> None:
     made(cluster)
     process_of(cluster, "a1").suspend()
     started_again(cluster)
-    cluster.plane.watch.tend(60.0)
-    assert not processes.frozen(process_of(cluster, "a1"))
+    cluster.plane.volume_monitor.reconcile(60.0)
+    assert not processes.is_frozen(process_of(cluster, "a1"))
 
 
 @pytest.mark.parametrize("kind", ["kill", "pause", "cut", "destroy"])
@@ -76,15 +76,17 @@ def test_a_fault_that_was_cut_short_is_done(
     cluster.ask(cluster.one, INSERT)
     with monkeypatch.context() as patch:
         for step in ("kill", "freeze"):
-            patch.setattr(LocalProgram, step, die)
+            patch.setattr(LocalBackgroundTool, step, die)
         with pytest.raises(KeyboardInterrupt):
-            cluster.plane.nodes.fault("b2", kind)
+            cluster.plane.nodes.inject_fault("b2", kind)
     started_again(cluster)
-    cluster.plane.watch.tend(60.0)
+    cluster.plane.volume_monitor.reconcile(60.0)
     if kind in ("pause", "cut"):
-        assert processes.frozen(process_of(cluster, "b2"))
+        assert processes.is_frozen(process_of(cluster, "b2"))
     else:
-        assert cluster.plane.nodes.copy("b2") not in local_programs(cluster.folder)
-    assert (log_copies.last(cluster.plane.nodes.copy("b2")) is None) == (kind == "destroy")
+        assert cluster.plane.nodes.wal_dir("b2") not in find_local_tools(cluster.folder)
+    assert (wal_files.newest_segment(cluster.plane.nodes.wal_dir("b2")) is None) == (kind == "destroy")
     undo(cluster, "b2")
-    until(lambda: cluster.plane.watch.status().attached == len(NAMES), "all six are in sync")
+    until(
+        lambda: cluster.plane.volume_monitor.status().in_sync_count == len(NODE_NAMES), "all six are in sync"
+    )

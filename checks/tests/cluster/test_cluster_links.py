@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.emulator.dataplane.layout import link
+from aurora_lab.emulator.dataplane.hard_links import link_or_copy
 from support.small_cluster import Ground, SmallCluster, wait_until_all_have
 
 CODES = (errno.EPERM, errno.ENOTSUP, errno.ENOSYS, errno.EMLINK, errno.EXDEV, errno.EACCES)
@@ -31,7 +31,7 @@ def test_a_file_is_copied_where_it_cannot_be_linked(
     without_links(monkeypatch, code)
     source, target = tmp_path / "source", tmp_path / "target"
     source.write_bytes(b"log")
-    link(source, target)
+    link_or_copy(source, target)
     assert target.read_bytes() == b"log"
     assert sorted(tmp_path.iterdir()) == [source, target]
 
@@ -44,9 +44,9 @@ def test_a_cluster_fails_over_and_is_restored_without_hard_links(
     cluster.ask(cluster.one, "CREATE TABLE t AS SELECT generate_series(1, 1000) AS i")
     cluster.plane.promote(cluster.two, cluster.one)
     cluster.ask(cluster.two, "INSERT INTO t VALUES (0)")
-    cluster.plane.nodes.fault("a1", "destroy")
-    cluster.plane.watch.tend(0.0)
+    cluster.plane.nodes.inject_fault("a1", "destroy")
+    cluster.plane.volume_monitor.reconcile(0.0)
     wait_until_all_have(cluster, cluster.two)
-    cluster.plane.export(image)
+    cluster.plane.export_image(image)
     with embedded_ground.restored(cluster, image) as other:
         assert other.value(other.one, "SELECT count(*) FROM t") == 1001

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.emulator.dataplane import log_copies
+from aurora_lab.emulator.dataplane import wal_files
 from aurora_lab.emulator.runtime.base import Runtime
 from support.small_cluster import SmallCluster, wait_until_all_have
 
@@ -15,12 +15,12 @@ def copied(cluster: SmallCluster, runtime: Runtime, folder: Path, *names: str) -
     found = {}
     for name in names:
         found[name] = folder / name
-        runtime.copy_tree(cluster.plane.nodes.copy("a1"), found[name])
+        runtime.copy_tree(cluster.plane.nodes.wal_dir("a1"), found[name])
     return found
 
 
 def change(copy: Path, start: int, content: bytes) -> None:
-    end = log_copies.last(copy)
+    end = wal_files.newest_segment(copy)
     assert end is not None
     with end.file.open("r+b") as file:
         file.seek(start)
@@ -29,7 +29,7 @@ def change(copy: Path, start: int, content: bytes) -> None:
 
 def filled(copy: Path) -> int:
     """How many bytes of the last segment have been written."""
-    end = log_copies.last(copy)
+    end = wal_files.newest_segment(copy)
     assert end is not None
     return len(end.file.read_bytes().rstrip(b"\0"))
 
@@ -46,15 +46,15 @@ def test_the_longest_copy_is_the_one_with_the_most_valid_log(cluster: SmallClust
     change(copies["stale"], size - 3000, bytes(1000))
     change(copies["stale"], size, b"\xaa" * 5000)
     change(copies["empty"], 0, bytes(1 << 20))
-    assert log_copies.reach(copies["stale"]) > log_copies.reach(copies["whole"])
+    assert wal_files.end_lsn(copies["stale"]) > wal_files.end_lsn(copies["whole"])
 
     def longest(*names: str) -> str | None:
-        return log_copies.longest(runtime, cluster.folder, {name: copies[name] for name in names})
+        return wal_files.find_longest_copy(runtime, cluster.folder, {name: copies[name] for name in names})
 
     assert longest(*copies) == "whole"
     assert longest("empty", "shorter") == "shorter"
     assert longest("empty") == "empty"
-    assert log_copies.longest(runtime, cluster.folder, {"none": folder / "nothing"}) is None
+    assert wal_files.find_longest_copy(runtime, cluster.folder, {"none": folder / "nothing"}) is None
     assert [file.name for file in folder.glob("check-*")] == []
 
 
@@ -78,7 +78,7 @@ def test_what_is_beyond_the_end_is_cut(tmp_path: Path, before: list[str], end: s
 
     for short in before:
         (tmp_path / name(short)).touch()
-    removed = log_copies.cut(tmp_path, name(end))
+    removed = wal_files.truncate_after_segment(tmp_path, name(end))
     assert sorted(file.name for file in tmp_path.iterdir()) == sorted(map(name, after))
     assert bool(removed) == (before != after)
 
@@ -89,7 +89,7 @@ def test_what_a_segment_holds_ends_where_its_zeros_begin(tmp_path: Path, size: i
     content = (bytes(size // 2) + b"\xd1" * size)[:size]
     file = tmp_path / "segment"
     file.write_bytes(content + bytes(zeros))
-    assert log_copies.written(file) == content.rstrip(b"\0")
+    assert wal_files.read_written_bytes(file) == content.rstrip(b"\0")
 
 
 def test_a_new_reader_brings_the_log_that_no_storage_node_has_yet(cluster: SmallCluster) -> None:
@@ -107,5 +107,5 @@ def test_a_new_reader_brings_the_log_that_no_storage_node_has_yet(cluster: Small
     put(target, 7, 8, 9)
     put(node, 3)
     put(node, 4, ending=".partial")
-    log_copies.bring_log(cluster.runtime, writer, target, [node])
-    assert [int(file.name[8:], 16) for file in log_copies.finished(target)] == [4, 5, 6, 7, 8, 9]
+    wal_files.copy_wal_for_lagging_nodes(cluster.runtime, writer, target, [node])
+    assert [int(file.name[8:], 16) for file in wal_files.complete_segments(target)] == [4, 5, 6, 7, 8, 9]

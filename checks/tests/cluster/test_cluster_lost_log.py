@@ -9,9 +9,9 @@ import pytest
 
 from aurora_lab.emulator.dataplane import upgrading
 from aurora_lab.emulator.dataplane.postgresql_plane import PostgreSqlPlane
-from aurora_lab.emulator.dataplane.storage_nodes import HOPELESS
+from aurora_lab.emulator.dataplane.storage_nodes import UNRECOVERABLE_ERRORS
 from aurora_lab.emulator.runtime.embedded import EmbeddedRuntime
-from aurora_lab.emulator.runtime.versions import OFFERED, binaries_of
+from aurora_lab.emulator.runtime.versions import OFFERED_VERSIONS, ensure_binaries
 from support.small_cluster import DATABASE, Ground, SmallCluster, wait_until_all_have
 
 ROWS = 20_000
@@ -42,9 +42,9 @@ def is_well(cluster: SmallCluster) -> None:
     assert cluster.value(cluster.one, "SELECT count(*) FROM late") == 3 * ROWS
     cluster.ask(cluster.one, "INSERT INTO late VALUES (0)")
     wait_until_all_have(cluster, cluster.one)
-    cluster.plane.watch.tend(60.0)
-    cluster.plane.backup.tend(0.0)
-    assert not cluster.plane.backup.archive.gap()
+    cluster.plane.volume_monitor.reconcile(60.0)
+    cluster.plane.backup.reconcile(0.0)
+    assert not cluster.plane.backup.archive.has_gap()
 
 
 def test_nodes_begin_anew_where_nobody_has_the_log_that_they_ask_for(
@@ -54,7 +54,7 @@ def test_nodes_begin_anew_where_nobody_has_the_log_that_they_ask_for(
     cluster.start()
     wait_until_all_have(cluster, cluster.one)
     fall_behind(cluster)
-    log = cluster.plane.layout.data(cluster.one.name) / "pg_wal"
+    log = cluster.plane.layout.data_dir(cluster.one.name) / "pg_wal"
     kept = sorted(log.glob("0" * 7 + "?" * 17))[-2:]
     for segment in log.glob("0" * 7 + "?" * 17):
         if segment not in kept:
@@ -62,8 +62,8 @@ def test_nodes_begin_anew_where_nobody_has_the_log_that_they_ask_for(
     start_again(cluster)
     cluster.plane.start_writer(cluster.one)
     is_well(cluster)
-    assert not cluster.plane.nodes.records.rebuilding()
-    cluster.plane.export(image)
+    assert not cluster.plane.nodes.records.rebuilding_nodes()
+    cluster.plane.export_image(image)
     with embedded_ground.restored(cluster, image) as other:
         assert other.value(other.one, "SELECT count(*) FROM late") == 3 * ROWS + 1
 
@@ -73,25 +73,25 @@ def test_a_server_that_is_not_upgraded_keeps_the_log_that_its_nodes_want(
 ) -> None:
     cluster.start()
     cluster.ask(cluster.one, "CREATE VIEW written AS SELECT wal_write FROM pg_stat_wal")
-    newer = EmbeddedRuntime(binaries_of("18"))
-    prepared = upgrading.prepare(cluster.plane.servers, newer)
+    newer = EmbeddedRuntime(ensure_binaries("18"))
+    prepared = upgrading.create_target_data_dir(cluster.plane.servers, newer)
     fall_behind(cluster)
     logs = cluster.folder / "said"
     with pytest.raises(upgrading.UpgradeError, match=r"VIEW public.written in the database shop.*wal_write"):
-        upgrading.upgrade(cluster.plane.servers, newer, prepared, cluster.one.name, logs)
+        upgrading.run_pg_upgrade(cluster.plane.servers, newer, prepared, cluster.one.name, logs)
     assert not prepared.parent.exists()
     cluster.plane.start_writer(cluster.one)
     is_well(cluster)
-    assert not [record for record in caplog.records if "begins anew" in record.message]
+    assert not [record for record in caplog.records if "was rebuilt from the WAL" in record.message]
 
 
 def test_a_base_of_another_database_system_is_none(cluster: SmallCluster) -> None:
     """A template that was removed, and made again under its name, is not what an older volume was made from."""
     cluster.start()
     wait_until_all_have(cluster, cluster.one)
-    cluster.plane.watch.tend(60.0)
-    (base,) = cluster.plane.backup.archive.contents().bases
-    assert not start_again(cluster).backup.archive.gap()
+    cluster.plane.volume_monitor.reconcile(60.0)
+    (base,) = cluster.plane.backup.archive.manifest().bases
+    assert not start_again(cluster).backup.archive.has_gap()
     other = cluster.folder / "other"
     cluster.runtime.copy_tree(Path(base.data), other)
     with (other / "global" / "pg_control").open("r+b") as control:
@@ -99,16 +99,16 @@ def test_a_base_of_another_database_system_is_none(cluster: SmallCluster) -> Non
     record = cluster.plane.backup.archive.folder / "backup.json"
     record.write_text(record.read_text().replace(base.data, str(other)))
     plane = start_again(cluster)
-    assert plane.backup.archive.gap()
-    plane.backup.tend(0.0)
-    assert not plane.backup.archive.gap()
+    assert plane.backup.archive.has_gap()
+    plane.backup.reconcile(0.0)
+    assert not plane.backup.archive.has_gap()
     shutil.rmtree(other)
 
 
-@pytest.mark.parametrize("version", OFFERED)
+@pytest.mark.parametrize("version", OFFERED_VERSIONS)
 def test_what_hopeless_nodes_say_are_the_words_of_postgresql(version: str) -> None:
-    programs = binaries_of(version)
+    programs = ensure_binaries(version)
     for server in programs.folder.parent.rglob("postgres"):
         if (program := server.read_bytes()).startswith(b"\x7fELF"):
             said = programs.path("pg_receivewal").read_bytes() + program
-            assert [words for words in HOPELESS if words.encode() not in said] == []
+            assert [words for words in UNRECOVERABLE_ERRORS if words.encode() not in said] == []

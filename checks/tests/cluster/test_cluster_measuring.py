@@ -9,7 +9,7 @@ import psutil
 import pytest
 
 from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError
-from aurora_lab.emulator.runtime.processes import command_line
+from aurora_lab.emulator.runtime.processes import read_command_line
 from support import further
 from support.small_cluster import (
     DATABASE,
@@ -57,16 +57,16 @@ def test_measuring_keeps_its_connection(cluster: SmallCluster) -> None:
 def test_a_reader_that_receives_nothing_is_seen_to_lag(cluster: SmallCluster) -> None:
     cluster.start(readers=1)
     cluster.plane.measure(cluster.one.resource_id)
-    data = cluster.plane.layout.data(cluster.two.name)
-    cluster.plane.servers.write_configuration(data, cluster.two.name, primary="host=127.0.0.1 port=1")
+    data = cluster.plane.layout.data_dir(cluster.two.name)
+    cluster.plane.servers.write_postgresql_conf(data, cluster.two.name, primary="host=127.0.0.1 port=1")
     cluster.plane.servers.reload(cluster.two.name)
     streams = "SELECT count(*) FROM pg_stat_wal_receiver"
     until(lambda: cluster.value(cluster.two, streams) == 0, "the reader is cut off")
     cluster.ask(cluster.one, "CREATE TABLE t AS SELECT generate_series(1, 1000) AS i")
     cluster.plane.measure(cluster.one.resource_id)
     until(lambda: (cluster.plane.measure(cluster.two.resource_id).lag_ms or 0) > 50, "it is behind")
-    assert cluster.plane.measure(cluster.two.resource_id).stuck == "it receives no log"
-    cluster.plane.follow(cluster.two, cluster.one)
+    assert cluster.plane.measure(cluster.two.resource_id).stuck == "it receives no WAL"
+    cluster.plane.repoint_reader(cluster.two, cluster.one)
     assert not cluster.plane.measure(cluster.two.resource_id).stuck
     until(lambda: cluster.plane.measure(cluster.two.resource_id).lag_ms == 0, "it has caught up")
 
@@ -139,7 +139,7 @@ def test_a_new_plane_takes_over_what_runs(cluster: SmallCluster) -> None:
     cluster.plane.close()
     with cluster.connect(cluster.one) as writing, cluster.connect(cluster.two) as reading:
         again = cluster.plane = cluster.new_plane()
-        assert all(again.running(each.resource_id) for each in (cluster.one, cluster.two))
+        assert all(again.is_running(each.resource_id) for each in (cluster.one, cluster.two))
         again.start_writer(replace(cluster.one, parameters={"work_mem": "8192"}))
         again.start_reader(cluster.two, cluster.one)
         assert again.measure(cluster.one.resource_id).connections == 1
@@ -158,27 +158,29 @@ def test_a_quiet_server_is_asked_only_after_something_has_happened(cluster: Smal
 
     def unasked() -> bool:
         plane.close()
-        plane.measure_quiet(writer)
-        return not plane.servers.sessions._kept
+        plane.measure_idle(writer)
+        return not plane.servers.sessions._connections
 
     def rests() -> None:
         """Its last session has to end, and a worker of autovacuum may come by."""
         plane.close()
         until(lambda: len(ours()) == 0, "the region's sessions have ended")
-        plane.measure_quiet(writer)
+        plane.measure_idle(writer)
         plane.close()
         until(lambda: len(ours()) == 0, "the region's sessions have ended")
 
     def ours() -> list[psutil.Process]:
-        children = psutil.Process(plane.server(writer).pid).children()
-        return [each for each in children if "rdsadmin rdsadmin" in " ".join(command_line(each))]
+        children = psutil.Process(plane.find_server(writer).pid).children()
+        return [each for each in children if "rdsadmin rdsadmin" in " ".join(read_command_line(each))]
 
     until(lambda: rests() or unasked(), "it is measured without a session")
-    before = plane.pulse()
-    until(lambda: rests() or (unasked() and plane.pulse().at > before.at), "the backup's time goes on")
+    before = plane.last_wal_sample()
+    until(
+        lambda: rests() or (unasked() and plane.last_wal_sample().at > before.at), "the backup's time goes on"
+    )
     with cluster.connect(cluster.one):
-        assert plane.measure_quiet(writer).connections == 1
+        assert plane.measure_idle(writer).connections == 1
     until(lambda: rests() or unasked(), "it is measured without a session again")
-    lsn = plane.measure_quiet(writer).lsn
+    lsn = plane.measure_idle(writer).lsn
     cluster.ask(cluster.one, "CREATE TABLE t AS SELECT 1")
-    assert plane.measure_quiet(writer).lsn > lsn
+    assert plane.measure_idle(writer).lsn > lsn

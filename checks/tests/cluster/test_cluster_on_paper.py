@@ -36,12 +36,12 @@ def made(request: pytest.FixtureRequest) -> Iterator[Cluster]:
 
 def test_a_writer_and_a_reader(made: Cluster) -> None:
     plane, one, two = made
-    assert not plane.running(one.resource_id)
+    assert not plane.is_running(one.resource_id)
     with pytest.raises(NotTheWriterError):
         plane.start_reader(two, one)
     plane.start_writer(one)
     plane.start_reader(two, one)
-    assert plane.running(one.resource_id)
+    assert plane.is_running(one.resource_id)
     assert [plane.measure(each.resource_id).in_recovery for each in (one, two)] == [False, True]
     with pytest.raises(NotTheWriterError):
         plane.start_writer(two)
@@ -55,12 +55,12 @@ def test_a_reader_takes_over(made: Cluster) -> None:
     plane, one, two = made
     plane.start_writer(one)
     plane.start_reader(two, one)
-    server = plane.server(one.resource_id)
+    server = plane.find_server(one.resource_id)
     assert server is not None
     plane.kill(one.resource_id)
     assert server.wait(5.0)
     plane.promote(two, one)
-    assert plane.promoted() is None
+    assert plane.promoted_successor() is None
     assert not plane.measure(two.resource_id).in_recovery
     plane.start_reader(one, two)
     assert plane.measure(one.resource_id).in_recovery
@@ -70,7 +70,7 @@ def test_what_is_frozen_runs_and_does_not_answer(made: Cluster) -> None:
     plane, one, _ = made
     plane.start_writer(one)
     plane.freeze(one.resource_id)
-    assert plane.running(one.resource_id)
+    assert plane.is_running(one.resource_id)
     with pytest.raises(NotReachableError):
         plane.measure(one.resource_id)
     plane.thaw(one.resource_id)
@@ -81,12 +81,12 @@ def test_the_volume_outlives_its_instances_but_not_the_cluster(made: Cluster, tm
     plane, one, two = made
     plane.start_writer(one)
     plane.remove(one.resource_id, keep_volume=True)
-    assert plane.server(one.resource_id) is None
+    assert plane.find_server(one.resource_id) is None
     plane.start_writer(two)
     assert not plane.measure(two.resource_id).in_recovery
     plane.delete()
-    assert not plane.running(two.resource_id)
+    assert not plane.is_running(two.resource_id)
     with pytest.raises((ClusterError, OSError)):
-        plane.export(tmp_path / "image")
+        plane.export_image(tmp_path / "image")
     with pytest.raises((ClusterError, OSError)):
         plane.start_writer(one)

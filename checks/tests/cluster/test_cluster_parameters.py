@@ -10,8 +10,13 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from aurora_lab.emulator.dataplane.configuration import conninfo, passfile, quote, restore_command
-from aurora_lab.emulator.dataplane.parameters import accepted
+from aurora_lab.emulator.dataplane.configuration import (
+    build_restore_command,
+    format_conninfo,
+    quote_setting,
+    render_passfile,
+)
+from aurora_lab.emulator.dataplane.parameters import filter_parameters
 from aurora_lab.emulator.dataplane.types import InstanceSpec, ParameterError
 from aurora_lab.emulator.runtime import rdsutils
 from support import further
@@ -24,10 +29,10 @@ def show(cluster: SmallCluster, instance: InstanceSpec, name: str) -> str:
 
 def test_a_dynamic_parameter_applies_at_once(shared: SmallCluster) -> None:
     for instance in (shared.one, shared.two):
-        waiting = shared.plane.apply(shared.with_parameters(instance, {"work_mem": "8192"}))
+        waiting = shared.plane.apply_parameters(shared.with_parameters(instance, {"work_mem": "8192"}))
         assert waiting == frozenset()
         assert show(shared, instance, "work_mem") == "8MB"
-        assert shared.plane.apply(instance) == frozenset()
+        assert shared.plane.apply_parameters(instance) == frozenset()
         assert show(shared, instance, "work_mem") == "4MB"
 
 
@@ -35,12 +40,12 @@ def test_a_dynamic_parameter_applies_at_once(shared: SmallCluster) -> None:
 def test_a_static_parameter_waits_for_the_restart(cluster: SmallCluster) -> None:
     cluster.start()
     wanted = cluster.with_parameters(cluster.one, {"max_connections": "77", "work_mem": "8192"})
-    assert cluster.plane.apply(wanted) == {"max_connections"}
+    assert cluster.plane.apply_parameters(wanted) == {"max_connections"}
     assert show(cluster, cluster.one, "max_connections") == "100"
     assert show(cluster, cluster.one, "work_mem") == "8MB"
     assert cluster.restart(wanted) == ()
     assert show(cluster, cluster.one, "max_connections") == "77"
-    assert cluster.plane.apply(wanted) == frozenset()
+    assert cluster.plane.apply_parameters(wanted) == frozenset()
 
 
 @pytest.mark.parametrize(
@@ -62,13 +67,13 @@ def test_a_static_parameter_waits_for_the_restart(cluster: SmallCluster) -> None
     ],
 )
 def test_a_bad_value_is_refused_and_changes_nothing(shared: SmallCluster, name: str, value: str) -> None:
-    before = shared.plane.layout.parameters(shared.one.name).read_text()
+    before = shared.plane.layout.parameters_file(shared.one.name).read_text()
     bad = shared.with_parameters(shared.one, {"random_page_cost": "9", name: value})
     with pytest.raises(ParameterError) as refused:
-        shared.plane.apply(bad)
+        shared.plane.apply_parameters(bad)
     assert refused.value.name == name
     assert name in str(refused.value)
-    assert shared.plane.layout.parameters(shared.one.name).read_text() == before
+    assert shared.plane.layout.parameters_file(shared.one.name).read_text() == before
     assert show(shared, shared.one, "random_page_cost") == "4"
 
 
@@ -91,7 +96,7 @@ def test_an_instance_starts_whatever_its_parameters_say(cluster: SmallCluster) -
 def test_names_that_postgresql_does_not_know_are_left_out(cluster: SmallCluster) -> None:
     cluster.start()
     parameters = {"apg_ccm_enabled": "1", "rds.logical_replication": "1", "block_size": "4", "a b": "c"}
-    assert cluster.plane.apply(cluster.with_parameters(cluster.one, parameters)) == frozenset()
+    assert cluster.plane.apply_parameters(cluster.with_parameters(cluster.one, parameters)) == frozenset()
     assert cluster.restart(cluster.with_parameters(cluster.one, parameters)) == ()
     assert show(cluster, cluster.one, "rds.logical_replication") == "1"
 
@@ -130,7 +135,7 @@ def test_no_parameter_undoes_what_the_cluster_needs(cluster: SmallCluster) -> No
 @further.servers
 def test_renaming_an_instance_shows_at_once(cluster: SmallCluster) -> None:
     cluster.start(readers=1)
-    cluster.plane.apply(replace(cluster.two, identifier="renamed"))
+    cluster.plane.apply_parameters(replace(cluster.two, identifier="renamed"))
     assert cluster.value(cluster.two, "SELECT aurora_db_instance_identifier()") == "renamed"
     assert cluster.value(cluster.one, "SELECT aurora_db_instance_identifier()") == "one"
 
@@ -157,7 +162,7 @@ def test_a_reader_follows_a_writer_that_has_more(cluster: SmallCluster) -> None:
     assert show(cluster, cluster.two, "max_connections") == "300"
     assert show(cluster, cluster.three, "max_connections") == "100"
     cluster.plane.promote(cluster.two, cluster.one)
-    cluster.plane.follow(cluster.three, cluster.two)
+    cluster.plane.repoint_reader(cluster.three, cluster.two)
     cluster.plane.start_reader(cluster.one, cluster.two)
     cluster.ask(cluster.two, "CREATE TABLE after (i int)")
     exists = "SELECT to_regclass('after') IS NOT NULL"
@@ -185,22 +190,22 @@ def test_lowering_starts_with_the_writer(cluster: SmallCluster) -> None:
 def test_force_ssl_can_be_turned_off(shared: SmallCluster) -> None:
     assert "no encryption" in str(shared.refusal(shared.one, "SELECT 1", sslmode="disable"))
     try:
-        shared.plane.apply(shared.with_parameters(shared.one, {"rds.force_ssl": "0"}))
+        shared.plane.apply_parameters(shared.with_parameters(shared.one, {"rds.force_ssl": "0"}))
         shown = "SELECT current_setting('rds.force_ssl')"
         assert shared.value(shared.one, shown, sslmode="disable") == "0"
     finally:
-        shared.plane.apply(shared.one)
+        shared.plane.apply_parameters(shared.one)
     assert "no encryption" in str(shared.refusal(shared.one, "SELECT 1", sslmode="disable"))
 
 
 @pytest.mark.skipif(
-    rdsutils.compiled(rdsutils.MAJORS[0]) is None, reason="there is no rdsutils for this system"
+    rdsutils.find_compiled_library(rdsutils.MAJORS[0]) is None, reason="there is no rdsutils for this system"
 )
 def test_only_allowed_extensions_are_installed(shared: SmallCluster) -> None:
     name = "rds.allowed_extensions"
     shared.ask(shared.one, "CREATE EXTENSION tcn")
     assert show(shared, shared.one, name) == "*"
-    shared.plane.apply(shared.with_parameters(shared.one, {name: "earthdistance, uuid-ossp"}))
+    shared.plane.apply_parameters(shared.with_parameters(shared.one, {name: "earthdistance, uuid-ossp"}))
     try:
         # `cube` is needed by one that is allowed.
         for statement in ("CREATE EXTENSION citext", "CREATE EXTENSION earthdistance CASCADE"):
@@ -214,11 +219,11 @@ def test_only_allowed_extensions_are_installed(shared: SmallCluster) -> None:
         shared.ask(shared.one, 'CREATE EXTENSION "uuid-ossp"')
         shared.ask(shared.one, 'DROP EXTENSION "uuid-ossp"')
     finally:
-        shared.plane.apply(shared.one)
+        shared.plane.apply_parameters(shared.one)
 
 
 @pytest.mark.skipif(
-    rdsutils.compiled(rdsutils.MAJORS[0]) is None, reason="there is no rdsutils for this system"
+    rdsutils.find_compiled_library(rdsutils.MAJORS[0]) is None, reason="there is no rdsutils for this system"
 )
 def test_only_members_of_rds_password_change_passwords(cluster: SmallCluster) -> None:
     cluster.start()
@@ -243,23 +248,23 @@ def test_only_members_of_rds_password_change_passwords(cluster: SmallCluster) ->
 
 def test_odd_values_survive_the_files(shared: SmallCluster) -> None:
     odd = {"search_path": "\"it's\", 'a\\b'", "application_name": "", "log_line_prefix": "%t #'\\ "}
-    good, bad = accepted(shared.template.facts(), odd)
+    good, bad = filter_parameters(shared.template.metadata(), odd)
     assert (good, bad) == (odd, {})
     try:
-        shared.plane.apply(shared.with_parameters(shared.two, odd))
+        shared.plane.apply_parameters(shared.with_parameters(shared.two, odd))
         assert show(shared, shared.two, "search_path") == odd["search_path"]
         assert show(shared, shared.two, "log_line_prefix") == odd["log_line_prefix"]
     finally:
-        shared.plane.apply(shared.two)
+        shared.plane.apply_parameters(shared.two)
 
 
 def test_quoting() -> None:
-    assert quote("it's \\ here") == "'it''s \\\\ here'"
+    assert quote_setting("it's \\ here") == "'it''s \\\\ here'"
     with pytest.raises(ValueError, match="control characters"):
-        quote("two\nlines")
-    assert conninfo(host="h", password="it's") == "host='h' password='it\\'s'"
-    assert passfile({"u:1": "a\\b"}) == "*:*:*:u\\:1:a\\\\b\n"
-    command = restore_command((Path("/some where/it's 5%/pg_wal"),), Path("/x/asked"))
+        quote_setting("two\nlines")
+    assert format_conninfo(host="h", password="it's") == "host='h' password='it\\'s'"
+    assert render_passfile({"u:1": "a\\b"}) == "*:*:*:u\\:1:a\\\\b\n"
+    command = build_restore_command((Path("/some where/it's 5%/pg_wal"),), Path("/x/asked"))
     assert "'/some where/it'\\''s 5%%/pg_wal'/%f" in command
 
 
@@ -268,7 +273,7 @@ def test_log_that_is_there_and_cannot_be_copied_is_not_taken_for_the_end_of_the_
     for folder in (source, asked, target):
         folder.mkdir()
     (source / "here").write_text("log")
-    command = restore_command((tmp_path / "gone", source), asked)
+    command = build_restore_command((tmp_path / "gone", source), asked)
 
     def status(name: str, path: Path) -> int:
         line = command.replace("%f", name).replace("%p", str(path))

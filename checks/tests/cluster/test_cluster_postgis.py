@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.emulator.dataplane import upgrading
-from aurora_lab.emulator.runtime import building, postgis, rdsutils
+from aurora_lab.emulator.dataplane import upgrade_checks
+from aurora_lab.emulator.runtime import package_cache, postgis, rdsutils
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.binaries import find_binaries
 from support.server_place import server_place
@@ -19,7 +19,8 @@ from support.small_cluster import MASTER, SmallCluster, until
 pytestmark = [
     pytest.mark.user,
     pytest.mark.skipif(
-        rdsutils.compiled(rdsutils.MAJORS[0]) is None, reason="there is no rdsutils for this system"
+        rdsutils.find_compiled_library(rdsutils.MAJORS[0]) is None,
+        reason="there is no rdsutils for this system",
     ),
 ]
 CREATE = "CREATE EXTENSION IF NOT EXISTS postgis"
@@ -33,9 +34,9 @@ SCRIPT = """
 def cache(monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     """An empty folder that takes the place of the user's and of root's, for PostGIS alone."""
     with server_place() as folder:
-        packages, own = folder / "cache" / "packages", building.own_folder()
+        packages, own = folder / "cache" / "packages", package_cache.cache_folder()
         monkeypatch.setattr(
-            postgis, "_stem", lambda of: str(packages / ("postgis" if of == own else "roots"))
+            postgis, "_path_prefix", lambda of: str(packages / ("postgis" if of == own else "roots"))
         )
         yield packages
 
@@ -58,7 +59,9 @@ def test_it_is_fetched_once_and_only_for_those_who_need_it(
     cache: Path, cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     fetched = []
-    monkeypatch.setattr(building, "install", lambda *given: fetched.append(stand_in(*given)))
+    monkeypatch.setattr(
+        package_cache, "install_conda_packages", lambda *given: fetched.append(stand_in(*given))
+    )
     cluster.start(readers=1)
     cluster.ask(cluster.one, f"CREATE ROLE guest LOGIN PASSWORD '{MASTER.password}'")
     cluster.ask(cluster.one, "GRANT CREATE ON DATABASE shop TO guest")
@@ -76,7 +79,7 @@ def test_it_is_fetched_once_and_only_for_those_who_need_it(
 
     # An emptied cache, and a region that has not started these servers.
     shutil.rmtree(cache)
-    monkeypatch.setattr(postgis, "REQUESTS", postgis.Requests())
+    monkeypatch.setattr(postgis, "REQUEST_HANDLER", postgis.PostgisRequestHandler())
     cluster.plane.close()
     cluster.plane = cluster.new_plane()
     assert cluster.value(cluster.two, "SELECT sounds('Robert')") == "R163"
@@ -94,19 +97,19 @@ def test_without_it_the_statement_says_why_and_leaves_nothing(
     said = cluster.refusal(cluster.one, CREATE).diag
     assert str(said.message_primary).endswith("needs the network once: connect to it, and try again")
     assert "could not be fetched" in str(said.message_detail)
-    assert upgrading.lack_of_postgis(servers, cluster.runtime) == [said.message_primary]
+    assert upgrade_checks.try_fetch_postgis(servers, cluster.runtime) == [said.message_primary]
 
     def no_build(*_: object) -> None:
         raise RuntimeUnavailableError("Cannot solve the request because of: No candidates were found")
 
-    monkeypatch.setattr(building, "install", no_build)
+    monkeypatch.setattr(package_cache, "install_conda_packages", no_build)
     assert "conda-forge has no PostGIS for PostgreSQL" in str(cluster.refusal(cluster.one, CREATE))
     assert kept(cache) == []
-    assert upgrading.extensions_of(servers, cluster.one.name) == []
+    assert upgrade_checks.list_extensions(servers, cluster.one.name) == []
 
-    monkeypatch.setattr(building, "install", stand_in)
+    monkeypatch.setattr(package_cache, "install_conda_packages", stand_in)
     cluster.ask(cluster.one, CREATE)
-    assert upgrading.has_postgis(servers, upgrading.extensions_of(servers, cluster.one.name))
+    assert upgrade_checks.uses_lab_postgis(servers, upgrade_checks.list_extensions(servers, cluster.one.name))
 
 
 @pytest.mark.usefixtures("cache")
@@ -120,6 +123,6 @@ def test_without_it_the_statement_says_why_and_leaves_nothing(
 def test_a_server_that_cannot_find_it_does_not_wait(
     cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch, environment: dict[str, str], said: str
 ) -> None:
-    monkeypatch.setattr(postgis, "environment", lambda: environment)
-    monkeypatch.setattr(building, "install", stand_in)
+    monkeypatch.setattr(postgis, "server_environment", lambda: environment)
+    monkeypatch.setattr(package_cache, "install_conda_packages", stand_in)
     assert said in str(cluster.start().refusal(cluster.one, CREATE))

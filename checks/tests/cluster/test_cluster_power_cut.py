@@ -11,11 +11,11 @@ import psycopg
 import pytest
 
 from aurora_lab.cli.torture.nemesis import cut_power
-from aurora_lab.emulator.dataplane import backup, power_cut
-from aurora_lab.emulator.dataplane.backup import Backup
-from aurora_lab.emulator.dataplane.database import DatabasePlane
-from aurora_lab.emulator.dataplane.log_copies import finished
-from aurora_lab.emulator.dataplane.quorum import NAMES, NoReadQuorumError
+from aurora_lab.emulator.dataplane import power_cut, wal_archiver
+from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES, NoReadQuorumError
+from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
+from aurora_lab.emulator.dataplane.wal_archiver import WalArchiver
+from aurora_lab.emulator.dataplane.wal_files import complete_segments
 from support.small_cluster import DATABASE, MASTER, SmallCluster, until, wait_until_all_have
 
 SEEDS = (1, 2, 3)
@@ -38,7 +38,7 @@ def test_nothing_acknowledged_is_lost_and_no_torn_page_is_read(cluster: SmallClu
     cluster.start(readers=1)
     cluster.ask(cluster.one, "CREATE TABLE told (n int PRIMARY KEY, filler text)")
     cluster.ask(cluster.one, "CREATE EXTENSION amcheck")
-    cluster.plane.watch.tend(60.0)
+    cluster.plane.volume_monitor.reconcile(60.0)
     told: list[int] = []
 
     def write() -> None:
@@ -72,7 +72,7 @@ def test_nothing_acknowledged_is_lost_and_no_torn_page_is_read(cluster: SmallClu
 def test_a_reader_may_be_the_first_to_open_it(cluster: SmallCluster) -> None:
     cluster.start(readers=1)
     cluster.ask(cluster.one, "CREATE TABLE told AS SELECT 7 AS n")
-    cluster.plane.watch.tend(60.0)
+    cluster.plane.volume_monitor.reconcile(60.0)
     lose_power(cluster, 4)
     cluster.plane.promote(cluster.two, cluster.one)
     assert cluster.value(cluster.two, "SELECT n FROM told") == 7
@@ -81,15 +81,15 @@ def test_a_reader_may_be_the_first_to_open_it(cluster: SmallCluster) -> None:
 def test_it_waits_for_a_read_quorum_and_changes_nothing(cluster: SmallCluster) -> None:
     cluster.start()
     cluster.ask(cluster.one, "CREATE TABLE told AS SELECT 7 AS n")
-    cluster.plane.watch.tend(60.0)
+    cluster.plane.volume_monitor.reconcile(60.0)
     lose_power(cluster, 5)
-    for node in NAMES[:4]:
-        cluster.plane.nodes.fault(node, "kill")
+    for node in NODE_NAMES[:4]:
+        cluster.plane.nodes.inject_fault(node, "kill")
     with pytest.raises(NoReadQuorumError):
         cluster.plane.start_writer(cluster.one)
     assert cluster.plane.has_volume()
-    for node in NAMES[:4]:
-        cluster.plane.nodes.undo(node)
+    for node in NODE_NAMES[:4]:
+        cluster.plane.nodes.clear_fault(node)
     cluster.plane.start_writer(cluster.one)
     assert cluster.value(cluster.one, "SELECT n FROM told") == 7
 
@@ -103,21 +103,21 @@ def test_a_volume_that_nobody_has_opened(cluster: SmallCluster) -> None:
 
 def test_processes_that_die_cost_no_rebuilding(cluster: SmallCluster) -> None:
     cluster.start()
-    made = cluster.plane.layout.data(cluster.one.name).stat().st_ino
+    made = cluster.plane.layout.data_dir(cluster.one.name).stat().st_ino
     cluster.plane.kill(cluster.one.resource_id)
     cluster.plane = cluster.new_plane()
     cluster.plane.start_writer(cluster.one)
-    assert cluster.plane.layout.data(cluster.one.name).stat().st_ino == made
+    assert cluster.plane.layout.data_dir(cluster.one.name).stat().st_ino == made
 
 
 def test_a_region_that_dies_meanwhile_goes_on(cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch) -> None:
     cluster.start()
     cluster.ask(cluster.one, "CREATE TABLE told AS SELECT 7 AS n")
-    cluster.plane.watch.tend(60.0)
+    cluster.plane.volume_monitor.reconcile(60.0)
     lose_power(cluster, 7)
-    for step in ("make_standby", "_open", "power_cut.settle"):
+    for step in ("rebuild_standby_from_volume", "_finish_promotion", "power_cut.remove_invalidated_data"):
         with monkeypatch.context() as dying:
-            dying.setattr(f"aurora_lab.emulator.dataplane.promotion.{step}", died)
+            dying.setattr(f"aurora_lab.emulator.dataplane.replica_promotion.{step}", died)
             with pytest.raises(KilledError):
                 cluster.plane.start_writer(cluster.one)
         assert cluster.plane.has_volume()
@@ -125,13 +125,15 @@ def test_a_region_that_dies_meanwhile_goes_on(cluster: SmallCluster, monkeypatch
         cluster.plane = cluster.new_plane()
     cluster.plane.start_writer(cluster.one)
     assert cluster.value(cluster.one, "SELECT n FROM told") == 7
-    assert not power_cut.must_rebuild(cluster.plane.servers, cluster.plane.nodes, cluster.plane.backup)
+    assert not power_cut.invalidate_after_reboot(
+        cluster.plane.servers, cluster.plane.nodes, cluster.plane.backup
+    )
 
 
 def test_what_has_no_storage_nodes_flushes_its_own_files(
     cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    cluster.template.ensure()
+    cluster.template.ensure_data_dir()
     flushed: list[tuple[Path, bool]] = []
     flush = cluster.runtime.flush
 
@@ -140,7 +142,9 @@ def test_what_has_no_storage_nodes_flushes_its_own_files(
         flush(folder, below=below)
 
     monkeypatch.setattr(cluster.runtime, "flush", noted)
-    plane = DatabasePlane(cluster.runtime, cluster.folder, cluster.template, *cluster.tls, cluster.password)
+    plane = RdsInstancePlane(
+        cluster.runtime, cluster.folder, cluster.template, *cluster.tls, cluster.password
+    )
     cluster.plane, layout = plane, plane.layout
     plane.create_volume(MASTER, DATABASE)
     assert flushed == [(layout.volume, True), (layout.volume, False)], "all that was copied, then its name"
@@ -183,46 +187,48 @@ def test_a_base_has_nothing_that_the_next_writer_does_not_know(
 ) -> None:
     if release == "earlier":
         # Its bases had all log that there was.
-        monkeypatch.setattr(Backup, "_end_that_stays", lambda _self, copies: finished(copies)[-1].name)
-        monkeypatch.setattr(backup, "PARTIAL", "none")
+        monkeypatch.setattr(
+            WalArchiver, "_last_durable_segment", lambda _self, copies: complete_segments(copies)[-1].name
+        )
+        monkeypatch.setattr(wal_archiver, "PARTIAL_SUFFIX", "none")
     cluster.start(readers=1)
     plane, archive = cluster.plane, cluster.plane.backup.archive
     cluster.ask(cluster.one, "CREATE TABLE told AS SELECT 7 AS n")
     with plane.connect(cluster.one.resource_id) as administrator:
         administrator.execute("SELECT pg_switch_wal()")
     wait_until_all_have(cluster, cluster.one)
-    plane.watch.tend(60.0)
+    plane.volume_monitor.reconcile(60.0)
     # Three storage nodes and the reader get nothing of what is written now, and so it is never acknowledged.
     # (20 MB: the reader still finds a few in the buffers of its connection when it goes on.)
     behind, ahead = ("a1", "b1", "c1"), ("a2", "b2", "c2")
     for node in behind:
-        plane.nodes.fault(node, "pause")
+        plane.nodes.inject_fault(node, "pause")
     plane.freeze(cluster.two.resource_id)
     for _ in range(28):  # in sessions that each write too little to be held back
         with closing(cluster.connect(cluster.one, autocommit=False)) as connection:
             connection.execute("CREATE TABLE junk AS SELECT repeat('x', 500) FROM generate_series(1, 1400)")
     wait_until_all_have(cluster, cluster.one, ahead)
-    plane.backup.take(cluster.one.name)
-    plane.backup.make_base()
-    made = archive.contents().bases[-1]
+    plane.backup.archive_commits(cluster.one.name)
+    plane.backup.create_base_backup()
+    made = archive.manifest().bases[-1]
     plane.kill(cluster.one.resource_id)
     for node in ahead:
-        plane.nodes.fault(node, "destroy")
+        plane.nodes.inject_fault(node, "destroy")
     for node in behind:
-        plane.nodes.undo(node)
+        plane.nodes.clear_fault(node)
     plane.thaw(cluster.two.resource_id)
     plane.promote(cluster.two, cluster.one)
     for node in ahead:
-        plane.nodes.undo(node)
+        plane.nodes.clear_fault(node)
 
     def all_in_sync() -> bool:
-        plane.watch.tend(0.0)
-        return {node.state for node in plane.watch.status().nodes} == {"in-sync"}
+        plane.volume_monitor.reconcile(0.0)
+        return {node.state for node in plane.volume_monitor.status().nodes} == {"in-sync"}
 
     until(all_in_sync, "the lost storage nodes are rebuilt")
     cluster.ask(cluster.two, "INSERT INTO told VALUES (8)")
-    plane.watch.tend(60.0)
-    assert (made in archive.contents().bases) == (release == "now")
+    plane.volume_monitor.reconcile(60.0)
+    assert (made in archive.manifest().bases) == (release == "now")
     lose_power(cluster, 8)
     cluster.plane.promote(cluster.two, None)
     assert cluster.ask(cluster.two, "SELECT n FROM told ORDER BY n") == [(7,), (8,)]

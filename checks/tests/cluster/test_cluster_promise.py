@@ -11,13 +11,13 @@ from typing import Any
 import psycopg
 import pytest
 
-from aurora_lab.emulator.dataplane.log_copies import SEGMENT_BYTES
+from aurora_lab.emulator.dataplane.wal_files import SEGMENT_BYTES
 from aurora_lab.emulator.runtime import rdsutils
 from aurora_lab.emulator.runtime.rdsutils import build
 from support.small_cluster import COUNT, DATABASE, INSERT, MASTER, SmallCluster, fault, made, undo, until
 
 pytestmark = pytest.mark.skipif(
-    rdsutils.compiled(rdsutils.MAJORS[0]) is None, reason="there is no rdsutils for this system"
+    rdsutils.find_compiled_library(rdsutils.MAJORS[0]) is None, reason="there is no rdsutils for this system"
 )
 AWAY = ("a1", "a2", "b1")
 WAITING = "SELECT pid FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
@@ -198,8 +198,8 @@ def test_a_statement_does_not_outrun_the_storage_nodes(cluster: SmallCluster) ->
     assert 0 < left_behind < 48 << 20
     undo(cluster, *AWAY)
     cluster.ask(cluster.one, INSERT)
-    cluster.plane.watch.tend(60.0)
-    assert not cluster.plane.backup.archive.gap()
+    cluster.plane.volume_monitor.reconcile(60.0)
+    assert not cluster.plane.backup.archive.has_gap()
 
 
 @pytest.mark.parametrize("room", range(32, 65, 8))
@@ -219,15 +219,15 @@ def test_shared_memory_that_holds_only_zeros_takes_no_room(cluster: SmallCluster
     wide = {"max_connections": "300", "track_activity_query_size": str(512 << 10)}
     cluster.one = cluster.with_parameters(cluster.one, wide)
     made(cluster)
-    server = cluster.plane.server(cluster.one.resource_id)
+    server = cluster.plane.find_server(cluster.one.resource_id)
     assert server is not None
     assert cluster.value(cluster.one, "SHOW track_activity_query_size") == "512kB"
-    assert server.memory() < 150 << 20
+    assert server.memory_bytes() < 150 << 20
 
 
 def test_the_library_is_of_todays_source() -> None:
     """Where this fails: run `python -m aurora_lab.emulator.runtime.rebuild`."""
-    source = build.digest().encode()
+    source = build.source_digest().encode()
     for name, major in product(build.TARGETS, rdsutils.MAJORS):
         assert source in (rdsutils.FOLDER / f"{name}-{major}.so").read_bytes()
 

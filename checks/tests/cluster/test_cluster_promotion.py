@@ -11,7 +11,7 @@ import psutil
 import psycopg
 import pytest
 
-from aurora_lab.emulator.dataplane import promotion
+from aurora_lab.emulator.dataplane import replica_promotion
 from aurora_lab.emulator.dataplane.types import ClusterError, InstanceSpec, NotTheWriterError
 from support import further
 from support.small_cluster import (
@@ -57,7 +57,7 @@ def test_a_reader_that_lags_is_promoted_without_losing_a_commit(cluster: SmallCl
         cluster.plane.promote(cluster.two, cluster.one)
         assert reading.execute("SELECT count(*) FROM acknowledged").fetchone() == (51,)
         reading.execute("INSERT INTO acknowledged VALUES (-1)")
-    cluster.plane.follow(cluster.three, cluster.two)
+    cluster.plane.repoint_reader(cluster.three, cluster.two)
     count = "SELECT count(*) FROM acknowledged"
     until(lambda: cluster.value(cluster.three, count) == 52, "the other reader has all rows")
 
@@ -70,14 +70,14 @@ def test_a_planned_failover_and_back(cluster: SmallCluster) -> None:
         cluster.plane.promote(cluster.two, cluster.one, planned=True)
         with pytest.raises(psycopg.OperationalError):
             writing.execute("SELECT 1")
-        cluster.plane.follow(cluster.three, cluster.two)
+        cluster.plane.repoint_reader(cluster.three, cluster.two)
         assert reading.execute("SELECT pg_is_in_recovery()").fetchone() == (True,)
-        made = cluster.plane.layout.data(cluster.one.name)
+        made = cluster.plane.layout.data_dir(cluster.one.name)
         before = (made / "PG_VERSION").stat().st_ino
         cluster.plane.start_reader(cluster.one, cluster.two)
         assert (made / "PG_VERSION").stat().st_ino == before, "the old writer was copied, not rewound"
         cluster.plane.promote(cluster.one, cluster.two, planned=True)
-        cluster.plane.follow(cluster.three, cluster.one)
+        cluster.plane.repoint_reader(cluster.three, cluster.one)
         cluster.plane.start_reader(cluster.two, cluster.one)
         commit_rows(cluster, cluster.one, 5)
         count = "SELECT count(*) FROM acknowledged"
@@ -96,15 +96,16 @@ def test_readers_ask_for_no_writer_until_they_are_told_of_the_next(
         interrupted_after(cluster, monkeypatch, "_fence")
         until(lambda: reader.execute("SHOW primary_conninfo").fetchone() == ("",), "it has let go")
         cluster.plane.promote(cluster.two, cluster.one)
-        following = cluster.plane.announce(cluster.two, [cluster.one, cluster.three])
+        following = cluster.plane.repoint_readers(cluster.two, [cluster.one, cluster.three])
         assert cluster.one.name not in following, "it is dead"
         sender, port = (
             "SELECT sender_port FROM pg_stat_wal_receiver",
-            cluster.plane.servers.need(cluster.two.name).peer_address[1],
+            cluster.plane.servers.require_running(cluster.two.name).peer_address[1],
         )
         until(lambda: reader.execute(sender).fetchone() == (port,), "it streams")
         until(
-            lambda: cluster.plane.announce(cluster.two, [cluster.three]) == {cluster.three.name}, "it follows"
+            lambda: cluster.plane.repoint_readers(cluster.two, [cluster.three]) == {cluster.three.name},
+            "it follows",
         )
 
 
@@ -122,12 +123,12 @@ def test_readers_return_to_their_writer_if_nobody_could_be_promoted(
 def test_a_frozen_writer_is_fenced_first(cluster: SmallCluster) -> None:
     cluster.start(readers=1)
     commit_rows(cluster, cluster.one, 3)
-    frozen = cluster.plane.server(cluster.one.resource_id)
+    frozen = cluster.plane.find_server(cluster.one.resource_id)
     assert frozen is not None
     cluster.plane.freeze(cluster.one.resource_id)
     cluster.plane.promote(cluster.two, cluster.one)
-    assert not frozen.running()
-    assert not cluster.plane.running(cluster.one.resource_id)
+    assert not frozen.is_running()
+    assert not cluster.plane.is_running(cluster.one.resource_id)
     commit_rows(cluster, cluster.two, 3)
     assert cluster.value(cluster.two, "SELECT count(*) FROM acknowledged") == 6
 
@@ -139,13 +140,13 @@ def test_a_target_that_hangs_as_it_takes_over_the_log_goes_on(
     cluster.start(readers=1)
     commit_rows(cluster, cluster.one, 3)
     cluster.plane.kill(cluster.one.resource_id)
-    command = promotion.restore_command
+    command = replica_promotion.build_restore_command
 
     def hangs(*given: Any) -> str:
         cluster.plane.freeze(cluster.two.resource_id)
         return command(*given)
 
-    monkeypatch.setattr(promotion, "restore_command", hangs)
+    monkeypatch.setattr(replica_promotion, "build_restore_command", hangs)
     began = monotonic()
     cluster.plane.promote(cluster.two, cluster.one)
     assert monotonic() - began < 20
@@ -156,7 +157,7 @@ def test_a_backend_that_outlives_its_server_is_fenced_too(cluster: SmallCluster)
     # Only the main process is killed. A busy backend does not notice, and could still acknowledge a commit.
     cluster.start(readers=1)
     commit_rows(cluster, cluster.one, 1)
-    main = int((cluster.plane.layout.data(cluster.one.name) / "postmaster.pid").read_text().split()[0])
+    main = int((cluster.plane.layout.data_dir(cluster.one.name) / "postmaster.pid").read_text().split()[0])
     busy = cluster.connect(cluster.one)
     try:
         (backend,) = busy.execute("SELECT pg_backend_pid()").fetchone() or (0,)
@@ -166,7 +167,7 @@ def test_a_backend_that_outlives_its_server_is_fenced_too(cluster: SmallCluster)
         os.kill(main, signal.SIGKILL)
         cluster.plane.close()
         cluster.plane = cluster.new_plane()
-        until(lambda: not cluster.plane.running(cluster.one.resource_id), "the main process has gone")
+        until(lambda: not cluster.plane.is_running(cluster.one.resource_id), "the main process has gone")
         assert not ended(backend), "the backend outlives it"
         cluster.plane.promote(cluster.two, cluster.one)
         assert ended(backend)
@@ -188,7 +189,7 @@ def test_a_frozen_writer_does_not_hold_up_a_planned_failover(cluster: SmallClust
     cluster.plane.freeze(cluster.one.resource_id)
     began = monotonic()
     cluster.plane.promote(cluster.two, cluster.one, planned=True)
-    assert monotonic() - began < promotion.PLANNED_STOP_SECONDS
+    assert monotonic() - began < replica_promotion.PLANNED_STOP_SECONDS
     commit_rows(cluster, cluster.two, 1)
 
 
@@ -200,7 +201,7 @@ def test_the_old_writer_is_rewound_and_reads(cluster: SmallCluster) -> None:
     cluster.plane.promote(cluster.two, cluster.one)
     commit_rows(cluster, cluster.two, 10)
     # What the old writer had in its log and nobody else ever saw, as after a partition: it must go.
-    log = cluster.plane.layout.data(cluster.one.name)
+    log = cluster.plane.layout.data_dir(cluster.one.name)
     kept = (log / "PG_VERSION").stat().st_ino
     cluster.plane.start_reader(cluster.one, cluster.two)
     until(lambda: cluster.value(cluster.one, "SELECT count(*) FROM acknowledged") == 20, "has all rows")
@@ -214,7 +215,7 @@ def test_a_rewind_that_cannot_be_done_becomes_a_copy(cluster: SmallCluster) -> N
     commit_rows(cluster, cluster.one, 10)
     cluster.plane.kill(cluster.one.resource_id)
     cluster.plane.promote(cluster.two, cluster.one)
-    damaged = cluster.plane.layout.data(cluster.one.name) / "global" / "pg_control"
+    damaged = cluster.plane.layout.data_dir(cluster.one.name) / "global" / "pg_control"
     damaged.write_bytes(b"\0" * damaged.stat().st_size)
     cluster.plane.start_reader(cluster.one, cluster.two)
     assert cluster.value(cluster.one, "SELECT count(*) FROM acknowledged") == 10
@@ -275,7 +276,7 @@ def test_another_target_takes_over_from_one_that_was_not_promoted(
 ) -> None:
     cluster.start(readers=2)
     commit_rows(cluster, cluster.one, 10)
-    interrupted_after(cluster, monkeypatch, "_hand_over_and_promote")
+    interrupted_after(cluster, monkeypatch, "_catch_up_and_promote")
     cluster.plane.promote(cluster.three, cluster.one)
     assert cluster.value(cluster.three, "SELECT count(*) FROM acknowledged") == 10
     for reader in (cluster.one, cluster.two):
@@ -289,7 +290,7 @@ def test_another_target_takes_over_from_one_that_was_promoted_and_never_opened(
 ) -> None:
     cluster.start(readers=2)
     commit_rows(cluster, cluster.one, 10)
-    interrupted_after(cluster, monkeypatch, "_open")
+    interrupted_after(cluster, monkeypatch, "_finish_promotion")
     until(lambda: not cluster.value(cluster.two, "SELECT pg_is_in_recovery()"), "is promoted")
     writing = cluster.connect(cluster.two)
     try:
@@ -313,7 +314,7 @@ def test_a_promotion_that_never_happened_can_be_given_up(
 ) -> None:
     cluster.start(readers=1)
     commit_rows(cluster, cluster.one, 10)
-    interrupted_after(cluster, monkeypatch, "_hand_over_and_promote")
+    interrupted_after(cluster, monkeypatch, "_catch_up_and_promote")
     cluster.plane.start_writer(cluster.one)
     cluster.plane.start_reader(cluster.two, cluster.one)
     assert cluster.value(cluster.one, "SELECT count(*) FROM acknowledged") == 10
@@ -325,7 +326,7 @@ def test_the_writer_starts_where_its_promotion_was_cut_short(
 ) -> None:
     cluster.start(readers=1)
     commit_rows(cluster, cluster.one, 10)
-    interrupted_after(cluster, monkeypatch, "_hand_over_and_promote")
+    interrupted_after(cluster, monkeypatch, "_catch_up_and_promote")
     cluster.plane.start_writer(cluster.two)
     commit_rows(cluster, cluster.two, 1)
     assert cluster.value(cluster.two, "SELECT count(*) FROM acknowledged") == 11

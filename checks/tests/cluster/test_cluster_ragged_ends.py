@@ -10,9 +10,9 @@ from time import monotonic
 
 import pytest
 
-from aurora_lab.emulator.dataplane import log_copies, readers
-from aurora_lab.emulator.dataplane.quorum import NAMES
-from aurora_lab.emulator.dataplane.servers import Servers
+from aurora_lab.emulator.dataplane import readers, wal_files
+from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
+from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
 from aurora_lab.emulator.dataplane.types import ClusterError
 from support.small_cluster import SmallCluster, until, wait_until_all_have
 
@@ -20,7 +20,7 @@ COUNT = "SELECT count(*) FROM acknowledged"
 INSERT = "INSERT INTO acknowledged VALUES (1)"
 CHECKPOINT_BYTES = 120
 """A checkpoint's record in the log, with what fills it up."""
-FIRST, LAST = NAMES[:3], NAMES[3:]
+FIRST, LAST = NODE_NAMES[:3], NODE_NAMES[3:]
 
 pytestmark = pytest.mark.ci("the volume after crashes", unless="aurora_lab/emulator/dataplane/")
 
@@ -39,18 +39,18 @@ def made(cluster: SmallCluster, readers: int = 1) -> SmallCluster:
 def swap(cluster: SmallCluster) -> None:
     """The nodes that were away come back, and those that were there go."""
     for node in LAST:
-        cluster.plane.nodes.fault(node, "kill")
+        cluster.plane.nodes.inject_fault(node, "kill")
     for node in FIRST:
-        cluster.plane.nodes.undo(node)
+        cluster.plane.nodes.clear_fault(node)
 
 
 def all_in_sync(cluster: SmallCluster) -> None:
-    for node in NAMES:
-        cluster.plane.nodes.undo(node)
+    for node in NODE_NAMES:
+        cluster.plane.nodes.clear_fault(node)
 
     def in_sync() -> bool:
-        cluster.plane.watch.tend(0.0)
-        return all(node.state == "in-sync" for node in cluster.plane.watch.status().nodes)
+        cluster.plane.volume_monitor.reconcile(0.0)
+        return all(node.state == "in-sync" for node in cluster.plane.volume_monitor.status().nodes)
 
     until(in_sync, "all storage nodes are in sync")
 
@@ -59,7 +59,7 @@ def all_in_sync(cluster: SmallCluster) -> None:
 def test_a_reader_that_is_ahead_of_the_volume_is_promoted(cluster: SmallCluster, segments: int) -> None:
     made(cluster, readers=2)
     for node in FIRST:
-        cluster.plane.nodes.fault(node, "kill")
+        cluster.plane.nodes.inject_fault(node, "kill")
     with cluster.plane.connect(cluster.one.resource_id, dbname="shop") as administrator:
         for _ in range(20):  # The administrator does not wait for the quorum.
             administrator.execute(INSERT)
@@ -87,14 +87,14 @@ def test_a_reader_that_strayed_from_the_newest_timeline_takes_over(cluster: Smal
     """It has replayed what the last writer but one had never acknowledged, and the last one did not know."""
     made(cluster, readers=2)
     cluster.plane.kill(cluster.two.resource_id)
-    for node in NAMES:
-        cluster.plane.nodes.fault(node, "kill")
+    for node in NODE_NAMES:
+        cluster.plane.nodes.inject_fault(node, "kill")
     with cluster.plane.connect(cluster.one.resource_id, dbname="shop") as administrator:
         administrator.execute(INSERT)  # The administrator does not wait for the quorum.
     until(lambda: cluster.value(cluster.three, COUNT) == 2, "one reader has the row, and nobody else")
     cluster.plane.kill(cluster.one.resource_id)
-    for node in NAMES:
-        cluster.plane.nodes.undo(node)
+    for node in NODE_NAMES:
+        cluster.plane.nodes.clear_fault(node)
     cluster.plane.promote(cluster.two, cluster.one)
     all_in_sync(cluster)
     cluster.ask(cluster.two, "INSERT INTO acknowledged VALUES (5)")
@@ -117,8 +117,8 @@ def test_log_that_ends_in_the_middle_of_a_record_beyond_a_segment(cluster: Small
     wait_until_all_have(cluster, cluster.one)
     cluster.plane.kill(cluster.one.resource_id)
     cluster.plane.nodes.stop()
-    for node in NAMES:
-        copy = cluster.plane.nodes.copy(node)
+    for node in NODE_NAMES:
+        copy = cluster.plane.nodes.wal_dir(node)
         beyond = sorted(file for file in copy.iterdir() if file.name[:24] > before)
         assert beyond
         for file in beyond[1:]:
@@ -142,8 +142,8 @@ def test_log_that_ends_with_a_segment(cluster: SmallCluster) -> None:
         administrator.execute(INSERT)
         ((newest,),) = administrator.execute("SELECT pg_walfile_name(pg_current_wal_lsn())").fetchall()
         administrator.execute("SELECT pg_switch_wal()")
-    for node in NAMES:
-        copy = cluster.plane.nodes.copy(node)
+    for node in NODE_NAMES:
+        copy = cluster.plane.nodes.wal_dir(node)
         until(lambda copy=copy: (copy / newest).exists(), f"{node} has finished the segment")
     cluster.plane.kill(cluster.one.resource_id)
     cluster.plane.promote(cluster.two, cluster.one)
@@ -157,11 +157,11 @@ def test_nodes_killed_while_they_begin_a_segment(cluster: SmallCluster, size: in
     made(cluster)
     cluster.plane.kill(cluster.one.resource_id)
     cluster.plane.nodes.stop()
-    for node in NAMES:
-        copy = cluster.plane.nodes.copy(node)
-        end = log_copies.last(copy)
+    for node in NODE_NAMES:
+        copy = cluster.plane.nodes.wal_dir(node)
+        end = wal_files.newest_segment(copy)
         assert end is not None
-        if not end.complete:
+        if not end.is_complete:
             end.file.rename(copy / end.name)
         begun = f"{end.name[:8]}{int(end.name[8:], 16) + 1:016X}.partial"
         (copy / begun).write_bytes(bytes(size))
@@ -174,15 +174,15 @@ def test_nodes_killed_while_they_begin_a_segment(cluster: SmallCluster, size: in
 def test_a_reader_made_while_nobody_has_the_log_can_become_the_writer(cluster: SmallCluster) -> None:
     made(cluster, readers=0)
     for node in FIRST:
-        cluster.plane.nodes.fault(node, "kill")
+        cluster.plane.nodes.inject_fault(node, "kill")
     with cluster.plane.connect(cluster.one.resource_id, dbname="shop") as administrator:
         for _ in range(3):
             administrator.execute(INSERT)
             administrator.execute("SELECT pg_switch_wal()")
     # So that it is made by a base backup, which has no log from before it.
-    birth = cluster.plane.layout.birth()
+    birth = cluster.plane.layout.bootstrap_record()
     assert birth is not None
-    cluster.plane.layout.set_birth(replace(birth, first_log=""))
+    cluster.plane.layout.set_bootstrap_record(replace(birth, first_segment=""))
     cluster.plane.start_reader(cluster.two, cluster.one)
     cluster.plane.kill(cluster.one.resource_id)
     swap(cluster)
@@ -192,22 +192,22 @@ def test_a_reader_made_while_nobody_has_the_log_can_become_the_writer(cluster: S
     assert cluster.value(cluster.two, COUNT) == 5
 
 
-def copy_cut_short(cluster: SmallCluster) -> Callable[[Servers, str, str], None]:
+def copy_cut_short(cluster: SmallCluster) -> Callable[[PostgreSqlServers, str, str], None]:
     """As if the writer died while a reader is being copied: the reader lacks the end of its base backup."""
-    whole = readers._copy
+    whole = readers._copy_writer
 
-    def cut_short(servers: Servers, name: str, writer: str) -> None:
+    def cut_short(servers: PostgreSqlServers, name: str, writer: str) -> None:
         whole(servers, name, writer)
-        servers.need(writer).freeze()
-        data = cluster.plane.layout.data(name)
+        servers.require_running(writer).freeze()
+        data = cluster.plane.layout.data_dir(name)
         label = (data / "backup_label").read_text()
         found = re.search(r"CHECKPOINT LOCATION: [0-9A-F]+/([0-9A-F]+)", label)
         assert found is not None
-        offset = int(found[1], 16) % log_copies.SEGMENT_BYTES + CHECKPOINT_BYTES
-        newest = log_copies.finished(data / "pg_wal")[-1]
+        offset = int(found[1], 16) % wal_files.SEGMENT_BYTES + CHECKPOINT_BYTES
+        newest = wal_files.complete_segments(data / "pg_wal")[-1]
         with newest.open("r+b") as file:
             file.seek(offset)
-            file.write(bytes(log_copies.SEGMENT_BYTES - offset))
+            file.write(bytes(wal_files.SEGMENT_BYTES - offset))
 
     return cut_short
 
@@ -216,7 +216,7 @@ def starts_and_waits(
     cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch
 ) -> tuple[threading.Thread, list[ClusterError]]:
     """Start a third instance that will wait for a writer that is dead; what was said of it comes later."""
-    monkeypatch.setattr(readers, "_copy", copy_cut_short(cluster))
+    monkeypatch.setattr(readers, "_copy_writer", copy_cut_short(cluster))
     monkeypatch.setattr(readers, "_copy_template", lambda *_: False)
     plane, said = cluster.plane, list[ClusterError]()
 
@@ -228,7 +228,7 @@ def starts_and_waits(
 
     starting = threading.Thread(target=start)
     starting.start()
-    until(lambda: plane.running(cluster.three.resource_id), "the reader is being started")
+    until(lambda: plane.is_running(cluster.three.resource_id), "the reader is being started")
     plane.kill(cluster.one.resource_id)
     return starting, said
 
@@ -266,11 +266,11 @@ def test_it_does_not_hold_up_the_same_one_either_where_the_region_died_too(
 
 def test_a_node_that_missed_timelines_of_which_the_writer_has_no_history(cluster: SmallCluster) -> None:
     made(cluster)
-    cluster.plane.nodes.fault("a1", "kill")
+    cluster.plane.nodes.inject_fault("a1", "kill")
     for target, old in ((cluster.two, cluster.one), (cluster.one, cluster.two)):
         cluster.plane.promote(target, old)
         cluster.plane.start_reader(old, target)
-    (cluster.plane.layout.data(cluster.one.name) / "pg_wal" / "00000002.history").unlink()
+    (cluster.plane.layout.data_dir(cluster.one.name) / "pg_wal" / "00000002.history").unlink()
     all_in_sync(cluster)
     cluster.ask(cluster.one, INSERT)
     assert cluster.value(cluster.one, COUNT) == 2

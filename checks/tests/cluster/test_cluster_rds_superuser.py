@@ -11,12 +11,12 @@ import psycopg
 import pytest
 
 from aurora_lab.emulator.runtime import rdsutils
-from aurora_lab.emulator.runtime.binaries import client_bin
+from aurora_lab.emulator.runtime.binaries import client_bin_folder
 from support.running import ran
 from support.small_cluster import MASTER, Ground, SmallCluster, until
 
 pytestmark = pytest.mark.skipif(
-    rdsutils.compiled(rdsutils.MAJORS[0]) is None, reason="there is no rdsutils for this system"
+    rdsutils.find_compiled_library(rdsutils.MAJORS[0]) is None, reason="there is no rdsutils for this system"
 )
 APPLICATION = """
     CREATE EXTENSION "uuid-ossp";
@@ -136,7 +136,7 @@ def test_who_is_no_rds_superuser_gets_none_of_it(shared: SmallCluster, workbench
 
 
 def test_an_applications_dump_restores_whole(shared: SmallCluster, workbench: str) -> None:
-    host, port = shared.plane.server(shared.one.resource_id).address  # type: ignore[union-attr]
+    host, port = shared.plane.find_server(shared.one.resource_id).address  # type: ignore[union-attr]
     login = {"PGHOST": host, "PGPORT": str(port), "PGUSER": MASTER.username, "PGPASSWORD": MASTER.password}
     shared.ask(shared.one, "DROP DATABASE IF EXISTS restored")
     try:
@@ -144,7 +144,9 @@ def test_an_applications_dump_restores_whole(shared: SmallCluster, workbench: st
             master.execute(APPLICATION.encode())
 
         def run(*command: str, text: str = "") -> str:
-            done = ran([client_bin() / command[0], *command[1:]], env={**os.environ, **login}, input=text)
+            done = ran(
+                [client_bin_folder() / command[0], *command[1:]], env={**os.environ, **login}, input=text
+            )
             assert done.returncode == 0, done.stderr
             assert "ERROR" not in done.stderr
             return done.stdout
@@ -172,7 +174,7 @@ def test_one_cluster_subscribes_to_another(embedded_ground: Ground) -> None:
             cluster.ask(cluster.one, "CREATE TABLE item (id int PRIMARY KEY, name text)")
         source.ask(source.one, "INSERT INTO item VALUES (1, 'there before')")
         source.ask(source.one, "CREATE PUBLICATION everything FOR ALL TABLES")
-        server = source.plane.server(source.one.resource_id)
+        server = source.plane.find_server(source.one.resource_id)
         assert server is not None
         host, port = server.peer_address
         way = f"host={host} port={port} dbname=shop user=teacher password={MASTER.password} sslmode=require"

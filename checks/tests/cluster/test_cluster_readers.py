@@ -5,7 +5,7 @@ from __future__ import annotations
 import psycopg
 import pytest
 
-from aurora_lab.emulator.dataplane.quorum import NAMES
+from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from aurora_lab.emulator.dataplane.types import NotReachableError, NotTheWriterError
 from aurora_lab.emulator.runtime.base import ServerStartError
 from support import further
@@ -15,7 +15,9 @@ from support.small_cluster import DATABASE, MASTER, SmallCluster, forget_log, on
 def catch_up(cluster: SmallCluster, *readers: object) -> None:
     """Wait until each reader has replayed all that the writer has written."""
     with cluster.plane.connect(cluster.one.resource_id) as administrator:
-        (written,) = administrator.execute(cluster.plane.servers.end_of_log().encode()).fetchone() or ("",)
+        (written,) = administrator.execute(cluster.plane.servers.end_of_wal_query().encode()).fetchone() or (
+            "",
+        )
     for reader in readers:
         has = f"SELECT pg_last_wal_replay_lsn() >= '{written}'"
         until(lambda r=reader, has=has: cluster.value(r, has), "caught up")
@@ -33,7 +35,7 @@ def test_two_readers_have_what_the_writer_wrote_and_take_no_writes(cluster: Smal
         assert "cannot execute INSERT in a read-only transaction" in str(refused)
     with cluster.plane.connect(cluster.one.resource_id) as administrator:
         streaming = administrator.execute("SELECT application_name, state FROM pg_stat_replication")
-        names = (cluster.two.name, cluster.three.name, *NAMES)
+        names = (cluster.two.name, cluster.three.name, *NODE_NAMES)
         assert dict(streaming.fetchall()) == dict.fromkeys(names, "streaming")
 
 
@@ -78,24 +80,24 @@ def test_a_reader_comes_though_the_writers_log_ends_within_a_record(
 
 def test_a_killed_reader_comes_back_with_its_data(cluster: SmallCluster) -> None:
     cluster.start(readers=1)
-    made = cluster.plane.layout.data(cluster.two.name).stat().st_ino
+    made = cluster.plane.layout.data_dir(cluster.two.name).stat().st_ino
     cluster.plane.kill(cluster.two.resource_id)
     cluster.ask(cluster.one, "CREATE TABLE meanwhile AS SELECT 1 AS i")
     cluster.plane.start_reader(cluster.two, cluster.one)
     catch_up(cluster, cluster.two)
     assert cluster.value(cluster.two, "SELECT count(*) FROM meanwhile") == 1
-    assert cluster.plane.layout.data(cluster.two.name).stat().st_ino == made
+    assert cluster.plane.layout.data_dir(cluster.two.name).stat().st_ino == made
 
 
 @further.servers
 def test_a_reader_that_was_away_too_long_is_made_anew(cluster: SmallCluster) -> None:
     cluster.start(readers=1)
     cluster.plane.stop(cluster.two.resource_id)
-    made = cluster.plane.layout.data(cluster.two.name).stat().st_ino
+    made = cluster.plane.layout.data_dir(cluster.two.name).stat().st_ino
     cluster.ask(cluster.one, "CREATE TABLE meanwhile AS SELECT 1 AS i")
     forget_log(cluster, cluster.one)
     cluster.plane.start_reader(cluster.two, cluster.one)
-    assert cluster.plane.layout.data(cluster.two.name).stat().st_ino != made
+    assert cluster.plane.layout.data_dir(cluster.two.name).stat().st_ino != made
     assert cluster.value(cluster.two, "SELECT count(*) FROM meanwhile") == 1
 
 
@@ -104,7 +106,7 @@ def test_a_reader_that_was_away_too_long_is_made_anew(cluster: SmallCluster) -> 
 def test_a_frozen_reader_is_taken_for_dead_and_comes_back(cluster: SmallCluster) -> None:
     cluster.start(readers=1)
     cluster.plane.freeze(cluster.two.resource_id)
-    assert cluster.plane.running(cluster.two.resource_id)
+    assert cluster.plane.is_running(cluster.two.resource_id)
     cluster.plane.start_reader(cluster.two, cluster.one)
     assert cluster.value(cluster.two, "SELECT pg_is_in_recovery()")
 
@@ -112,7 +114,7 @@ def test_a_frozen_reader_is_taken_for_dead_and_comes_back(cluster: SmallCluster)
 @further.servers
 def test_half_a_copy_is_redone(cluster: SmallCluster) -> None:
     cluster.start()
-    half = cluster.plane.layout.new(cluster.plane.layout.data(cluster.two.name))
+    half = cluster.plane.layout.temp_path(cluster.plane.layout.data_dir(cluster.two.name))
     cluster.runtime.make_folder(half)
     cluster.runtime.write(half / "PG_VERSION", "17\n")
     cluster.plane.start_reader(cluster.two, cluster.one)
@@ -157,13 +159,13 @@ def test_nobody_reads_from_an_instance_that_is_not_the_writer(cluster: SmallClus
 
 def test_a_port_that_is_taken_costs_no_data(cluster: SmallCluster) -> None:
     cluster.start(readers=1)
-    made = cluster.plane.layout.data(cluster.two.name).stat().st_ino
+    made = cluster.plane.layout.data_dir(cluster.two.name).stat().st_ino
     cluster.plane.stop(cluster.two.resource_id)
     taken = type(cluster.two)("two", cluster.two.resource_id, cluster.one.port)
     with pytest.raises(ServerStartError):
         cluster.plane.start_reader(taken, cluster.one)
     cluster.plane.start_reader(cluster.two, cluster.one)
-    assert cluster.plane.layout.data(cluster.two.name).stat().st_ino == made
+    assert cluster.plane.layout.data_dir(cluster.two.name).stat().st_ino == made
 
 
 def test_replication_needs_this_clusters_password(cluster: SmallCluster) -> None:
@@ -195,7 +197,7 @@ def test_readers_show_a_commit_after_their_lag_and_lose_none_of_it_at_a_failover
     cluster.plane.promote(cluster.two, cluster.one)
     assert cluster.value(cluster.two, "SELECT count(*) FROM late") == 1
     # Who follows has what was there before, and lags again after that.
-    cluster.plane.follow(cluster.three, cluster.two)
+    cluster.plane.repoint_reader(cluster.three, cluster.two)
     assert cluster.value(cluster.three, "SELECT count(*) FROM late") == 1
     until(lambda: cluster.value(cluster.three, setting) == "1min", "it lags again")
     cluster.ask(cluster.two, "INSERT INTO late VALUES (2)")

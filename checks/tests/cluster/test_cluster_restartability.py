@@ -55,7 +55,9 @@ class Life:
                 "the reader has all rows",
             )
             assert self.cluster.refusal(reader, "DELETE FROM acknowledged").sqlstate == "25006"
-        left = self.cluster.runtime.strays(self.cluster.folder, self.cluster.plane.layout.names())
+        left = self.cluster.runtime.find_orphans(
+            self.cluster.folder, self.cluster.plane.layout.instance_names()
+        )
         assert left == []
 
     def live(self) -> None:
@@ -68,18 +70,18 @@ class Life:
         self.check(one, two)
         self.twice("start_reader", three, one, expected=0.3)
         self.twice("promote", two, one, planned=True, expected=0.2)
-        self.twice("follow", three, two, expected=0.06)
+        self.twice("repoint_reader", three, two, expected=0.06)
         self.check(two, three)
         self.twice("start_reader", one, two, expected=0.2)
         self.check(two, one, three)
         cluster.plane.kill(two.resource_id)
         self.twice("promote", three, two, expected=0.1)
         self.commit(three)
-        self.twice("follow", one, three, expected=0.06)
+        self.twice("repoint_reader", one, three, expected=0.06)
         self.twice("start_reader", two, three, expected=0.3)
         self.check(three, one, two)
         raised = cluster.with_parameters(three, {"max_connections": "150"})
-        self.twice("apply", raised, expected=0.05)
+        self.twice("apply_parameters", raised, expected=0.05)
         self.twice("stop", three, expected=0.1)
         self.twice("start_writer", raised, expected=0.3)
         assert cluster.value(three, "SHOW max_connections") == "150"
@@ -93,12 +95,12 @@ class Life:
         self.check(one)
         self.twice("delete", expected=0.1)
         assert not cluster.folder.exists()
-        assert cluster.runtime.strays(cluster.folder, ()) == []
+        assert cluster.runtime.find_orphans(cluster.folder, ()) == []
 
 
 @pytest.fixture
 def callers(cluster: SmallCluster) -> Iterator[Callers]:
-    cluster.template.ensure()
+    cluster.template.ensure_data_dir()
     with Callers(cluster) as made:
         yield made
 

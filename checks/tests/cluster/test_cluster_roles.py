@@ -157,7 +157,7 @@ def test_without_tls_nobody_gets_in(shared: SmallCluster, instance: str) -> None
 @shared_on_each_runtime
 @pytest.mark.parametrize("instance", ["one", "two"])
 def test_the_servers_certificate_is_the_one_given(shared: SmallCluster, instance: str) -> None:
-    server = shared.plane.server(getattr(shared, instance).resource_id)
+    server = shared.plane.find_server(getattr(shared, instance).resource_id)
     assert server is not None
     with socket.create_connection(server.address, timeout=10) as raw:
         raw.sendall(struct.pack("!ii", 8, 80877103))
@@ -181,23 +181,23 @@ def test_a_password_can_be_changed_and_is_never_logged(cluster: SmallCluster) ->
     cluster.start()
     with cluster.plane.connect(cluster.one.resource_id) as administrator:
         administrator.execute("ALTER ROLE rdsadmin RESET log_statement")  # so that there would be something
-    cluster.plane.apply(cluster.with_parameters(cluster.one, {"log_statement": "all"}))
+    cluster.plane.apply_parameters(cluster.with_parameters(cluster.one, {"log_statement": "all"}))
     cluster.plane.servers.sessions.close()
     cluster.plane.set_password(cluster.one.resource_id, MASTER.username, "another-horse-10")
     assert "authentication failed" in str(cluster.refusal(cluster.one, "SELECT 1"))
     assert cluster.value(cluster.one, "SELECT 1", password="another-horse-10") == 1
-    log = cluster.plane.layout.log(cluster.one.name).read_text(errors="replace")
+    log = cluster.plane.layout.server_log(cluster.one.name).read_text(errors="replace")
     assert "ALTER ROLE" in log
     assert "another-horse-10" not in log
 
 
 def test_the_labs_own_statements_are_not_logged(cluster: SmallCluster) -> None:
     cluster.start()
-    cluster.plane.apply(cluster.with_parameters(cluster.one, {"log_statement": "all"}))
+    cluster.plane.apply_parameters(cluster.with_parameters(cluster.one, {"log_statement": "all"}))
     cluster.plane.servers.sessions.close()
     cluster.plane.measure(cluster.one.resource_id)
     cluster.ask(cluster.one, "SELECT 'a statement of the learner'")
-    log = cluster.plane.layout.log(cluster.one.name).read_text(errors="replace")
+    log = cluster.plane.layout.server_log(cluster.one.name).read_text(errors="replace")
     assert "a statement of the learner" in log
     assert "pg_is_in_recovery" not in log
 
@@ -224,7 +224,7 @@ def test_parameters_of_a_learner_do_not_stop_the_administrator(cluster: SmallClu
     }
     cluster.start(readers=1)
     for instance in (cluster.one, cluster.two):
-        cluster.plane.apply(cluster.with_parameters(instance, odd))
+        cluster.plane.apply_parameters(cluster.with_parameters(instance, odd))
     cluster.plane.set_password(cluster.one.resource_id, MASTER.username, MASTER.password)
     cluster.plane.promote(cluster.two, cluster.one)
     cluster.plane.start_reader(cluster.with_parameters(cluster.one, odd), cluster.two)

@@ -7,64 +7,69 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.emulator.dataplane import template as module
-from aurora_lab.emulator.dataplane.template import Spares, Template
+from aurora_lab.emulator.dataplane import template_spares
+from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
+from aurora_lab.emulator.dataplane.template_spares import TemplateSparePool
 from support.small_cluster import Ground, until
 
 
 @pytest.fixture
-def template(embedded_ground: Ground, tmp_path: Path) -> Template:
+def template(embedded_ground: Ground, tmp_path: Path) -> PostgreSqlTemplate:
     """A template of the test's own, so that nobody else takes its spares."""
-    made = Template(embedded_ground.runtime, tmp_path / "template")
-    source = embedded_ground.template.ensure().parent
+    made = PostgreSqlTemplate(embedded_ground.runtime, tmp_path / "template")
+    source = embedded_ground.template.ensure_data_dir().parent
     made.folder.mkdir()
     embedded_ground.runtime.copy_tree(source, made.folder / source.name)
     return made
 
 
 @pytest.fixture
-def spares(template: Template) -> Iterator[Spares]:
-    made = Spares(template, count=2, delay=0.01)
+def spares(template: PostgreSqlTemplate) -> Iterator[TemplateSparePool]:
+    made = TemplateSparePool(template, count=2, delay=0.01)
     yield made
     made.close()
 
 
-def complete(template: Template) -> list[Path]:
+def complete(template: PostgreSqlTemplate) -> list[Path]:
     return sorted(path for path in template.folder.glob("*.spare-*") if ".new-" not in path.name)
 
 
-def there(template: Template) -> list[str]:
+def there(template: PostgreSqlTemplate) -> list[str]:
     return [path.name[-1] for path in complete(template)]
 
 
 def test_a_spare_is_taken_by_a_rename_and_made_anew(
-    template: Template, spares: Spares, tmp_path: Path
+    template: PostgreSqlTemplate, spares: TemplateSparePool, tmp_path: Path
 ) -> None:
     spares.start()
     until(lambda: there(template) == ["0", "1"], "both spares are there")
     number = complete(template)[0].stat().st_ino
-    template.copy(tmp_path / "one")
+    template.copy_to(tmp_path / "one")
     assert (tmp_path / "one").stat().st_ino == number
-    assert (tmp_path / "one" / "PG_VERSION").read_text() == (template.ensure() / "PG_VERSION").read_text()
+    assert (tmp_path / "one" / "PG_VERSION").read_text() == (
+        template.ensure_data_dir() / "PG_VERSION"
+    ).read_text()
     until(lambda: there(template) == ["0", "1"], "there are two again")
 
 
-def test_without_a_spare_the_template_is_copied(template: Template, spares: Spares, tmp_path: Path) -> None:
-    template.copy(tmp_path / "before")
+def test_without_a_spare_the_template_is_copied(
+    template: PostgreSqlTemplate, spares: TemplateSparePool, tmp_path: Path
+) -> None:
+    template.copy_to(tmp_path / "before")
     assert there(template) == []
     spares.start()
     spares.close()
     for path in complete(template):
         template.runtime.remove_tree(path)
-    template.copy(tmp_path / "after")
+    template.copy_to(tmp_path / "after")
     for name in ("before", "after"):
         assert (tmp_path / name / "PG_VERSION").exists()
 
 
-def test_what_a_dead_attempt_left_is_removed(template: Template, spares: Spares) -> None:
-    half = template.folder / f"{template.ensure().parent.name}.spare-0.new-abc"
+def test_what_a_dead_attempt_left_is_removed(template: PostgreSqlTemplate, spares: TemplateSparePool) -> None:
+    half = template.folder / f"{template.ensure_data_dir().parent.name}.spare-0.new-abc"
     other = template.folder / "16.1-of-another-template.spare-0"
-    unflushed = template.folder / f"{template.ensure().parent.name}.spare-of-an-earlier-boot0"
+    unflushed = template.folder / f"{template.ensure_data_dir().parent.name}.spare-of-an-earlier-boot0"
     for path in (half, other, unflushed):
         path.mkdir()
     spares.start()
@@ -72,10 +77,10 @@ def test_what_a_dead_attempt_left_is_removed(template: Template, spares: Spares)
 
 
 def test_no_spare_is_made_where_the_disk_has_no_room(
-    template: Template, spares: Spares, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    template: PostgreSqlTemplate, spares: TemplateSparePool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(module, "ROOM_BYTES", 1 << 62)
+    monkeypatch.setattr(template_spares, "MIN_FREE_DISK_BYTES", 1 << 62)
     spares.start()
-    template.copy(tmp_path / "one")
+    template.copy_to(tmp_path / "one")
     spares.close()
     assert there(template) == []

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.emulator.dataplane.template import Template
+from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 from support.small_cluster import Ground
 
 pytestmark = pytest.mark.user
@@ -15,27 +15,29 @@ pytestmark = pytest.mark.user
 
 def names(folder: Path) -> list[str]:
     """Of all templates, finished or not."""
-    return [path.name for path in folder.iterdir() if path.name != Template.lock]
+    return [path.name for path in folder.iterdir() if path.name != PostgreSqlTemplate.lock_file_name]
 
 
 def test_it_is_made_once_and_found_again(embedded_ground: Ground) -> None:
-    data = embedded_ground.template.ensure()
+    data = embedded_ground.template.ensure_data_dir()
     made = data.stat().st_ctime_ns
-    assert Template(embedded_ground.runtime, embedded_ground.template.folder).ensure() == data
+    assert (
+        PostgreSqlTemplate(embedded_ground.runtime, embedded_ground.template.folder).ensure_data_dir() == data
+    )
     assert data.stat().st_ctime_ns == made
     assert names(embedded_ground.template.folder) == [data.parent.name]
 
 
 def test_two_threads_make_one(embedded_ground: Ground) -> None:
     with ThreadPoolExecutor(4) as pool:
-        assert len(set(pool.map(lambda _: embedded_ground.template.ensure(), range(4)))) == 1
+        assert len(set(pool.map(lambda _: embedded_ground.template.ensure_data_dir(), range(4)))) == 1
 
 
 def test_two_regions_that_share_a_folder_make_one(embedded_ground: Ground) -> None:
     folder = embedded_ground.template.folder.parent / "template-in-common"
-    each_region = [Template(embedded_ground.runtime, folder) for _ in range(2)]
+    each_region = [PostgreSqlTemplate(embedded_ground.runtime, folder) for _ in range(2)]
     with ThreadPoolExecutor(2) as pool:
-        (data,) = set(pool.map(Template.ensure, each_region))
+        (data,) = set(pool.map(PostgreSqlTemplate.ensure_data_dir, each_region))
     assert names(folder) == [data.parent.name]
 
 
@@ -52,35 +54,35 @@ def test_its_settings_are_postgresql_s_own_rows(embedded_ground: Ground) -> None
 
 
 def test_the_password_it_was_made_with_is_not_readable_by_others(embedded_ground: Ground) -> None:
-    facts = embedded_ground.template.ensure().parent / "facts.json"
+    facts = embedded_ground.template.ensure_data_dir().parent / "facts.json"
     assert facts.stat().st_mode & 0o077 == 0
 
 
 def test_what_a_dead_attempt_left_is_removed(embedded_ground: Ground) -> None:
-    name = embedded_ground.template.ensure().parent.name
+    name = embedded_ground.template.ensure_data_dir().parent.name
     folder = embedded_ground.template.folder.parent / "template-of-a-dead-attempt"
     embedded_ground.runtime.make_folder(folder)
     embedded_ground.runtime.make_folder(folder / f"{name}.making-0badc0de")
-    again = Template(embedded_ground.runtime, folder)
-    assert again.ensure().is_dir()
+    again = PostgreSqlTemplate(embedded_ground.runtime, folder)
+    assert again.ensure_data_dir().is_dir()
     assert names(folder) == [name]
 
 
 def test_another_regions_is_copied_where_it_is_the_same(embedded_ground: Ground) -> None:
     runtime, there = embedded_ground.runtime, embedded_ground.template
-    expected = there.facts().password
-    name, folder = there.ensure().parent.name, there.folder.parent / "template-of-a-copy"
+    expected = there.metadata().password
+    name, folder = there.ensure_data_dir().parent.name, there.folder.parent / "template-of-a-copy"
     runtime.make_folder(folder)
     runtime.make_folder(folder / f"{name}.making-0badc0de")
-    copy = Template(runtime, folder)
-    copy.adopt(there.folder)
-    assert copy.facts().password == expected
+    copy = PostgreSqlTemplate(runtime, folder)
+    copy.import_from(there.folder)
+    assert copy.metadata().password == expected
     assert names(folder) == [name]
 
 
 def test_where_another_region_has_none_it_is_made(embedded_ground: Ground) -> None:
     runtime, there = embedded_ground.runtime, embedded_ground.template
     nowhere = there.folder.parent / "no-templates"
-    made = Template(runtime, there.folder.parent / "template-of-its-own")
-    made.adopt(nowhere)
-    assert made.facts().password != there.facts().password
+    made = PostgreSqlTemplate(runtime, there.folder.parent / "template-of-its-own")
+    made.import_from(nowhere)
+    assert made.metadata().password != there.metadata().password

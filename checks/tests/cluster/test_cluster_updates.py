@@ -9,19 +9,19 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.emulator.dataplane.connections import WRONG_PASSWORD
-from aurora_lab.emulator.dataplane.database import DatabasePlane
-from aurora_lab.emulator.dataplane.template import Template, noted
-from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError, Source
-from aurora_lab.emulator.dataplane.volume import begin_again
+from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
+from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate, system_objects_version
+from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError, RestoreSource
+from aurora_lab.emulator.dataplane.volume import reset_bootstrap_record
 from support.small_cluster import DATABASE, MASTER, Ground, SmallCluster, until
 
 FUNCTIONS = "SELECT proname FROM pg_proc WHERE proname LIKE 'aurora\\_%' ORDER BY 1"
 
 
-class OlderTemplate(Template):
+class OlderTemplate(PostgreSqlTemplate):
     """That of an older release: it has another name than today's, and another password."""
 
-    def _name(self) -> str:
+    def _folder_name(self) -> str:
         return "17.0-0123456789ab"
 
 
@@ -40,7 +40,7 @@ def older(embedded_ground: Ground, templates: Path) -> Iterator[SmallCluster]:
 
 
 def updated(cluster: SmallCluster) -> SmallCluster:
-    cluster.template = Template(cluster.runtime, cluster.template.folder)
+    cluster.template = PostgreSqlTemplate(cluster.runtime, cluster.template.folder)
     cluster.plane = cluster.new_plane()
     return cluster
 
@@ -57,13 +57,13 @@ def test_a_cluster_without_an_instance_takes_its_first_one(older: SmallCluster) 
 def test_one_that_an_update_has_left_half_way_is_finished(older: SmallCluster) -> None:
     older.plane.create_volume(MASTER, DATABASE)
     layout = older.plane.layout
-    birth = layout.birth()
+    birth = layout.bootstrap_record()
     assert birth is not None
-    layout.set_birth(replace(birth, master=None, database=None, replication=None))
+    layout.set_bootstrap_record(replace(birth, master=None, database=None, replication_password=None))
     cluster = updated(older)
     with pytest.raises(NotReachableError, match=WRONG_PASSWORD):
         cluster.plane.start_writer(cluster.one)
-    begin_again(cluster.plane.servers, MASTER, DATABASE)
+    reset_bootstrap_record(cluster.plane.servers, MASTER, DATABASE)
     cluster.plane.start_writer(cluster.one)
     assert cluster.value(cluster.one, "SELECT current_user") == MASTER.username
     cluster.plane.start_reader(cluster.two, cluster.one)
@@ -72,7 +72,7 @@ def test_one_that_an_update_has_left_half_way_is_finished(older: SmallCluster) -
 def test_a_snapshot_from_before_the_first_instance_is_restored(older: SmallCluster) -> None:
     older.plane.create_volume(MASTER, DATABASE)
     image = older.folder.with_name(f"{older.folder.name}-image")
-    older.plane.export(image)
+    older.plane.export_image(image)
     cluster = updated(older)
     restored = SmallCluster(
         cluster.runtime, cluster.folder.with_name("restored"), cluster.template, cluster.tls
@@ -80,7 +80,7 @@ def test_a_snapshot_from_before_the_first_instance_is_restored(older: SmallClust
     restored.password = cluster.password
     restored.plane = restored.new_plane()
     try:
-        restored.plane.restore_volume(Source(image, None), MASTER, DATABASE)
+        restored.plane.restore_volume(RestoreSource(image, None), MASTER, DATABASE)
         restored.plane.start_writer(restored.one)
         assert restored.value(restored.one, "SELECT current_user") == MASTER.username
     finally:
@@ -133,11 +133,13 @@ def test_a_cluster_gets_the_functions_of_today(cluster: SmallCluster) -> None:
 
 
 def test_an_rds_instance_gets_none_of_aurora_s_functions(cluster: SmallCluster) -> None:
-    plane = DatabasePlane(cluster.runtime, cluster.folder, cluster.template, *cluster.tls, cluster.password)
+    plane = RdsInstancePlane(
+        cluster.runtime, cluster.folder, cluster.template, *cluster.tls, cluster.password
+    )
     cluster.plane = plane
     plane.create_volume(MASTER, DATABASE)
     plane.start_writer(cluster.one)
-    plane.strip(cluster.one.resource_id)
+    plane.drop_aurora_functions(cluster.one.resource_id)
     with plane.connect(cluster.one.resource_id) as administrator:
         administrator.execute("COMMENT ON DATABASE rdsadmin IS NULL")
     plane.stop(cluster.one.resource_id)
@@ -148,13 +150,13 @@ def test_an_rds_instance_gets_none_of_aurora_s_functions(cluster: SmallCluster) 
         cluster.one,
         "SELECT shobj_description(oid, 'pg_database') FROM pg_database WHERE datname = 'rdsadmin'",
     )
-    assert said == noted()
+    assert said == system_objects_version()
 
 
 def test_data_of_another_postgresql_say_which_one_they_need(cluster: SmallCluster) -> None:
     cluster.start()
     cluster.plane.stop(cluster.one.resource_id)
-    version = cluster.plane.layout.data(cluster.one.name) / "PG_VERSION"
+    version = cluster.plane.layout.data_dir(cluster.one.name) / "PG_VERSION"
     made = version.read_text()
     version.write_text("14\n")
     with pytest.raises(ClusterError, match=r"The data are of PostgreSQL 14, .*AURORA_LAB_PG_BIN"):

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.emulator.dataplane import upgrading
-from aurora_lab.emulator.dataplane.upgrading import OUTPUT, cause
+from aurora_lab.emulator.dataplane.upgrade_errors import OUTPUT_DIR, explain_upgrade_failure
 from aurora_lab.emulator.runtime import processes
 from aurora_lab.emulator.runtime.embedded import EmbeddedRuntime
-from aurora_lab.emulator.runtime.versions import binaries_of
+from aurora_lab.emulator.runtime.versions import ensure_binaries
 from support.small_cluster import SmallCluster, until
 
 CONNECTING = (
@@ -30,16 +30,16 @@ VIEW = 'could not execute query: ERROR:  column "wal_write" does not exist\nComm
     ],
 )
 def test_a_database_that_lost_its_server_is_not_the_cause(tmp_path: Path, followed: str) -> None:
-    logs = tmp_path / OUTPUT / "now" / "log"
+    logs = tmp_path / OUTPUT_DIR / "now" / "log"
     logs.mkdir(parents=True)
     (logs / "pg_upgrade_dump_1.log").write_text(
         CONNECTING.format(database="rdsadmin", made="ACL x") + followed
     )
-    assert "rdsadmin" in cause(tmp_path), "better than nothing"
+    assert "rdsadmin" in explain_upgrade_failure(tmp_path), "better than nothing"
     (logs / "pg_upgrade_dump_2.log").write_text(
         CONNECTING.format(database="shop", made='VIEW "written"') + VIEW
     )
-    assert cause(tmp_path).startswith(
+    assert explain_upgrade_failure(tmp_path).startswith(
         "the new version does not take the VIEW written in the database shop: column"
     )
 
@@ -47,18 +47,20 @@ def test_a_database_that_lost_its_server_is_not_the_cause(tmp_path: Path, follow
 def test_a_server_that_hangs_meanwhile_does_not_close_the_cluster(cluster: SmallCluster) -> None:
     cluster.start()
     cluster.ask(cluster.one, "CREATE TABLE kept AS SELECT generate_series(1, 100) AS n")
-    newer, servers = EmbeddedRuntime(binaries_of("18")), cluster.plane.servers
-    prepared = upgrading.prepare(servers, newer)
+    newer, servers = EmbeddedRuntime(ensure_binaries("18")), cluster.plane.servers
+    prepared = upgrading.create_target_data_dir(servers, newer)
     cluster.plane.stop(cluster.one.resource_id)
-    data = servers.layout.data(cluster.one.name)
+    data = servers.layout.data_dir(cluster.one.name)
 
     def hang() -> None:
-        processes.freeze(until(lambda: processes.main_process(data), "pg_upgrade has started the old server"))
+        processes.freeze(
+            until(lambda: processes.find_postmaster(data), "pg_upgrade has started the old server")
+        )
 
     hanging = threading.Thread(target=hang)
     hanging.start()
     with pytest.raises(upgrading.UpgradeError):
-        upgrading.upgrade(servers, newer, prepared, cluster.one.name, cluster.folder / "said")
+        upgrading.run_pg_upgrade(servers, newer, prepared, cluster.one.name, cluster.folder / "said")
     hanging.join()
     cluster.plane.start_writer(cluster.one)
     assert cluster.value(cluster.one, "SELECT count(*) FROM kept") == 100

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from aurora_lab.emulator.dataplane.types import ClusterError, Master
+from aurora_lab.emulator.dataplane.types import ClusterError, MasterUser
 from support.small_cluster import DATABASE, MASTER, SmallCluster, on_each_runtime
 
 pytestmark = pytest.mark.user
@@ -16,8 +16,8 @@ def test_a_volume_exists_without_any_instance(cluster: SmallCluster) -> None:
     assert not plane.has_volume()
     plane.create_volume(MASTER, DATABASE)
     assert plane.has_volume()
-    assert plane.layout.names() == []
-    assert cluster.runtime.strays(cluster.folder, ()) == []
+    assert plane.layout.instance_names() == []
+    assert cluster.runtime.find_orphans(cluster.folder, ()) == []
     made = plane.layout.seed.stat().st_ino
     plane.create_volume(MASTER, DATABASE)
     assert plane.layout.seed.stat().st_ino == made
@@ -38,7 +38,7 @@ def test_its_first_database_is_the_master_users(cluster: SmallCluster) -> None:
 @pytest.mark.parametrize("name", ["rdsadmin", "rdsrepladmin", "rds_superuser", "pg_something", "RDSadmin"])
 def test_a_reserved_name_is_no_master_users(cluster: SmallCluster, name: str) -> None:
     with pytest.raises(ClusterError, match="reserved"):
-        cluster.plane.create_volume(Master(name, "x" * 12), None)
+        cluster.plane.create_volume(MasterUser(name, "x" * 12), None)
     assert not cluster.plane.has_volume()
     cluster.plane.create_volume(MASTER, None)
     assert cluster.plane.has_volume()
@@ -51,8 +51,8 @@ def test_deleting_the_last_instance_keeps_the_data(cluster: SmallCluster) -> Non
     plane = cluster.plane
     plane.remove(cluster.one.resource_id, keep_volume=True)
     assert plane.has_volume()
-    assert plane.layout.names() == []
-    assert not plane.running(cluster.one.resource_id)
+    assert plane.layout.instance_names() == []
+    assert not plane.is_running(cluster.one.resource_id)
     plane.remove(cluster.one.resource_id, keep_volume=True)
     plane.start_writer(cluster.two)
     assert cluster.value(cluster.two, "SELECT count(*) FROM kept") == 50
@@ -82,7 +82,7 @@ def test_the_seed_of_the_writer_is_not_replaced_by_a_readers_data(cluster: Small
 def test_a_removed_reader_leaves_nothing(cluster: SmallCluster) -> None:
     cluster.start(readers=1)
     cluster.plane.remove(cluster.two.resource_id, keep_volume=False)
-    assert cluster.plane.layout.names() == [cluster.one.name]
+    assert cluster.plane.layout.instance_names() == [cluster.one.name]
     left = {path.name for path in cluster.plane.layout.instances.iterdir()}
     assert left == {cluster.one.name, f"{cluster.one.name}.log", f"{cluster.one.name}.d"}
 
@@ -90,8 +90,8 @@ def test_a_removed_reader_leaves_nothing(cluster: SmallCluster) -> None:
 @on_each_runtime
 def test_delete_ends_and_removes_everything(cluster: SmallCluster) -> None:
     cluster.start(readers=1)
-    servers = [cluster.plane.server(each.resource_id) for each in (cluster.one, cluster.two)]
+    servers = [cluster.plane.find_server(each.resource_id) for each in (cluster.one, cluster.two)]
     cluster.plane.delete()
     assert not cluster.folder.exists()
-    assert not any(server.running() for server in servers if server is not None)
+    assert not any(server.is_running() for server in servers if server is not None)
     cluster.plane.delete()

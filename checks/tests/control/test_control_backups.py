@@ -11,7 +11,7 @@ import pytest
 from aurora_lab.emulator.controlplane.clusters.documents import new_retained
 from aurora_lab.emulator.controlplane.clusters.snapshots import SnapshotKeeper
 from aurora_lab.emulator.controlplane.state.clock import timestamp
-from aurora_lab.emulator.runtime.ports import free_server_port
+from aurora_lab.emulator.runtime.ports import find_free_port
 from support.paper import PaperRegion, paper_region
 from support.paper_regions import AWAY, open_away, paper_lab
 from support.waiting import eventually
@@ -174,7 +174,7 @@ def test_an_encrypted_snapshot_needs_a_key_of_the_region_that_it_is_copied_to(tm
 
 
 def test_a_restored_cluster_has_the_port_that_aws_gives_it(region: PaperRegion) -> None:
-    port = free_server_port()
+    port = find_free_port()
     region.cluster("shop", Port=port)
     snapshot(region)
     asked = {"SourceDBClusterIdentifier": "shop", "UseLatestRestorableTime": True}

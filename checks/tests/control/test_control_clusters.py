@@ -10,7 +10,7 @@ import pytest
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.clusters import worker
 from aurora_lab.emulator.dataplane.types import InstanceSpec
-from aurora_lab.emulator.runtime.ports import free_server_port
+from aurora_lab.emulator.runtime.ports import find_free_port
 from support.paper import PaperRegion, paper_region
 from support.waiting import eventually
 
@@ -56,7 +56,7 @@ def test_a_hung_writer_is_fenced_and_replaced(region: PaperRegion) -> None:
     hung = plane.there[str(plane.writer)]
     hung.frozen = True
     eventually(lambda: region.writer("shop") == "shop-2", "the reader is promoted")
-    assert not hung.running()
+    assert not hung.is_running()
 
 
 def test_a_dead_writer_without_a_reader_is_started_again(region: PaperRegion) -> None:
@@ -66,7 +66,7 @@ def test_a_dead_writer_without_a_reader_is_started_again(region: PaperRegion) ->
     dead = plane.there[plane.writer]
     dead.kill()
     eventually(
-        lambda: plane.there[str(plane.writer)] is not dead and plane.running(str(plane.writer)), "it runs"
+        lambda: plane.there[str(plane.writer)] is not dead and plane.is_running(str(plane.writer)), "it runs"
     )
     assert region.writer("shop") == "shop-1"
 
@@ -110,7 +110,7 @@ def test_a_reader_that_is_far_behind_serves_nobody(region: PaperRegion) -> None:
     region.cluster("shop", instances=2)
     plane, reader = region.plane_of_cluster("shop"), _reader(region, "shop")
     serving = region.workers.get(region.described("shop")["DbClusterResourceId"]).serving
-    plane.lag_ms = plane.stale_ms + 1
+    plane.lag_ms = plane.max_replica_lag_ms + 1
     eventually(lambda: reader not in serving(), "it leaves the endpoints")
     plane.lag_ms = 1.0
     eventually(lambda: reader in serving(), "it is back")
@@ -135,8 +135,10 @@ def test_all_readers_are_told_of_the_new_writer_before_any_is_waited_for(
         calls.extend(f"tell {one.identifier}" for one in readers)
         return {readers[0].name}
 
-    monkeypatch.setattr(plane, "announce", announce)
-    monkeypatch.setattr(plane, "follow", lambda reader, _: calls.append(f"wait for {reader.identifier}"))
+    monkeypatch.setattr(plane, "repoint_readers", announce)
+    monkeypatch.setattr(
+        plane, "repoint_reader", lambda reader, _: calls.append(f"wait for {reader.identifier}")
+    )
     region.rds("FailoverDBCluster", DBClusterIdentifier="shop", TargetDBInstanceIdentifier="shop-3")
     region.settled("shop")
     assert calls == ["tell shop-2", "tell shop-4", "wait for shop-4"], "shop-2 follows already"
@@ -147,7 +149,7 @@ def test_stopped_and_started_it_is_as_it_was(region: PaperRegion) -> None:
     region.rds("StopDBCluster", DBClusterIdentifier="shop")
     region.settled("shop", "stopped")
     plane = region.plane_of_cluster("shop")
-    assert not any(plane.running(name) for name in plane.there)
+    assert not any(plane.is_running(name) for name in plane.there)
     assert plane.volume
     region.rds("StartDBCluster", DBClusterIdentifier="shop")
     region.settled("shop")
@@ -237,7 +239,7 @@ def test_a_new_password_reaches_the_writer(region: PaperRegion) -> None:
 
 def test_another_port_restarts_every_instance_at_once(region: PaperRegion) -> None:
     region.cluster("shop", instances=2)
-    plane, port = region.plane_of_cluster("shop"), free_server_port()
+    plane, port = region.plane_of_cluster("shop"), find_free_port()
     before = dict(plane.there)
     changed = region.rds("ModifyDBCluster", DBClusterIdentifier="shop", Port=port)["DBCluster"]
     assert (changed["Port"], changed["PendingModifiedValues"]) == (port, {})

@@ -115,7 +115,7 @@ def test_a_cluster_whose_final_snapshot_fails_is_kept(
 ) -> None:
     region.cluster("shop", instances=0)
     monkeypatch.setattr(region.part(SnapshotKeeper), "_retries", Retries(0.5))
-    fail(monkeypatch, "export")
+    fail(monkeypatch, "export_image")
     region.rds("DeleteDBCluster", DBClusterIdentifier="shop", FinalDBSnapshotIdentifier="last")
     eventually(lambda: status(region, "shop") == "available", "it stays")
     assert "was not deleted, because its final snapshot last" in told(region, "shop")
@@ -207,7 +207,7 @@ class EndlessRestore:
             raise ToolError("cp was killed")
 
         monkeypatch.setattr(PaperPlane, "restore_volume", restore)
-        monkeypatch.setattr(PaperPlane, "abandon", lambda *_: abandoned.set())
+        monkeypatch.setattr(PaperPlane, "abort_operation", lambda *_: abandoned.set())
 
 
 def test_a_cluster_is_deleted_without_waiting_for_its_restore(

@@ -15,13 +15,13 @@ from aurora_lab.emulator.controlplane.controllers import worker as workers
 from aurora_lab.emulator.controlplane.controllers.meters import Meters
 from aurora_lab.emulator.controlplane.controllers.quiet import Quiet
 from aurora_lab.emulator.controlplane.controllers.worker import Worker
-from aurora_lab.emulator.dataplane.plane import Pulse
+from aurora_lab.emulator.dataplane.health_check import WalSample
 from support.paper import PaperPlane, PaperRegion
 from support.paper_databases import paper_databases
 from support.waiting import eventually
 
 HOUR = 3600.0
-STILL = Pulse(1000, "", 0.0)
+STILL = WalSample(1000, "", 0.0)
 
 
 class Watched:
@@ -47,7 +47,7 @@ def watched(region: PaperRegion, monkeypatch: pytest.MonkeyPatch) -> Watched:
         return seconds
 
     monkeypatch.setattr(Worker, "_quiet_rest", counted)
-    monkeypatch.setattr(PaperPlane, "pulse", lambda _plane: STILL)
+    monkeypatch.setattr(PaperPlane, "last_wal_sample", lambda _plane: STILL)
     monkeypatch.setattr(Meters, "due", lambda _meters: True)
     monkeypatch.setattr(Meters, "until_due", lambda _meters: HOUR)
     monkeypatch.setattr(quiet, "STILL_SECONDS", 0.0)

@@ -13,18 +13,22 @@ from aurora_lab.emulator.controlplane.clusters.maintenance import is_open
 from aurora_lab.emulator.controlplane.clusters.worker import ClusterWorker
 from aurora_lab.emulator.controlplane.controllers import worker as workers
 from aurora_lab.emulator.controlplane.controllers.worker import Background, until_open
-from aurora_lab.emulator.dataplane.plane import Pulse
-from aurora_lab.emulator.dataplane.quorum import NAMES
-from aurora_lab.emulator.runtime.patience import wait_until
+from aurora_lab.emulator.dataplane.health_check import WalSample
+from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
+from aurora_lab.emulator.runtime.timeouts import wait_until
 from support.paper import PaperPlane, PaperRegion
 from support.waiting import eventually
 
 BEATS = 5
 """Looks at a cluster that has a server, in which nobody looks at the others."""
 
+SUNDAY = datetime(2026, 3, 1, 9, 58, 30, tzinfo=UTC)
+
 
 class Looks:
-    """How often each cluster was looked at; that of `pulse`, which has a server, is looked at all the time."""
+    """How often each cluster was looked at; that of `last_wal_sample`, which has a server, is looked at all the
+    time.
+    """
 
     def __init__(self, region: PaperRegion) -> None:
         self.region = region
@@ -128,16 +132,16 @@ def test_a_volume_is_left_alone_until_its_writer_says_something_new(
     region: PaperRegion, looks: Looks, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     written, tended = [1000], Counter[str]()
-    followers = ", ".join(f"{node} streaming 0/3E8" for node in NAMES)
+    followers = ", ".join(f"{node} streaming 0/3E8" for node in NODE_NAMES)
     monkeypatch.setattr(worker, "COUNT_SECONDS", 0.0)
     monkeypatch.setattr(worker, "AGAIN_SECONDS", 3600.0)
-    monkeypatch.setattr(PaperPlane, "pulse", lambda _plane: Pulse(written[0], followers, 0.0))
+    monkeypatch.setattr(PaperPlane, "last_wal_sample", lambda _plane: WalSample(written[0], followers, 0.0))
 
     def tend(_seconds: float) -> tuple[str, ...]:
         tended["pulse"] += 1
         return ()
 
-    region.plane_of_cluster("pulse").watch.tend = tend
+    region.plane_of_cluster("pulse").volume_monitor.reconcile = tend
 
     def more() -> int:
         before = tended["pulse"]
@@ -148,9 +152,6 @@ def test_a_volume_is_left_alone_until_its_writer_says_something_new(
     before, written[0] = tended["pulse"], 2000
     eventually(lambda: tended["pulse"] > before, "what is new is looked after")
     eventually(lambda: not more(), "and then it is left alone again", 60.0)
-
-
-SUNDAY = datetime(2026, 3, 1, 9, 58, 30, tzinfo=UTC)
 
 
 @pytest.mark.parametrize(

@@ -29,7 +29,10 @@ def shop(region: PaperRegion, **asked: Any) -> list[float]:
 
 def test_a_backtrack_reaches_no_further_back_than_the_backup(region: PaperRegion) -> None:
     moments, first = shop(region), datetime.now(UTC)
-    region.plane_of_cluster("shop").backup.archive.window = lambda: (first.timestamp(), first.timestamp())
+    region.plane_of_cluster("shop").backup.archive.restore_window = lambda: (
+        first.timestamp(),
+        first.timestamp(),
+    )
     earliest = datetime.fromisoformat(region.described("shop")["EarliestBacktrackTime"])
     assert first <= earliest <= first + timedelta(milliseconds=1)
     before = {**SHOP, "BacktrackTo": first - timedelta(microseconds=1)}
@@ -43,7 +46,7 @@ def test_a_backtrack_reaches_no_further_back_than_the_backup(region: PaperRegion
 
 def test_there_is_no_backtrack_before_there_is_a_backup(region: PaperRegion) -> None:
     shop(region)
-    region.plane_of_cluster("shop").backup.archive.window = lambda: None
+    region.plane_of_cluster("shop").backup.archive.restore_window = lambda: None
     assert "EarliestBacktrackTime" not in region.described("shop")
     code, message = region.rds.refused("BacktrackDBCluster", **SHOP, BacktrackTo=datetime.now(UTC))
     assert code == "InvalidDBClusterStateFault"

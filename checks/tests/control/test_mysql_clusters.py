@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.emulator.runtime.mysql.versions import DEFAULT
+from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
 from support.mysql_paper import MYSQL, create, with_writer
 from support.paper import PaperRegion
 from support.waiting import eventually
@@ -18,12 +18,12 @@ OLDER = "8.0.mysql_aurora.3.05.2"
 
 def test_a_cluster_and_its_instance(region: PaperRegion) -> None:
     cluster = with_writer(region, DatabaseName="orders")
-    assert (cluster["Engine"], cluster["EngineVersion"]) == ("aurora-mysql", DEFAULT)
+    assert (cluster["Engine"], cluster["EngineVersion"]) == ("aurora-mysql", DEFAULT_VERSION)
     assert cluster["DBClusterParameterGroup"] == "default.aurora-mysql8.4"
     assert cluster["DatabaseName"] == "orders"
     assert "BacktrackWindow" not in cluster
     [instance] = region.rds("DescribeDBInstances")["DBInstances"]
-    assert (instance["Engine"], instance["EngineVersion"]) == ("aurora-mysql", DEFAULT)
+    assert (instance["Engine"], instance["EngineVersion"]) == ("aurora-mysql", DEFAULT_VERSION)
     assert instance["LicenseModel"] == "general-public-license"
     assert instance["DBParameterGroups"][0]["DBParameterGroupName"] == "default.aurora-mysql8.4"
     assert instance["OptionGroupMemberships"][0]["OptionGroupName"] == "default:aurora-mysql-8-4"
@@ -72,7 +72,7 @@ def test_its_usual_port_is_3306_or_a_free_one_that_all_share(region: PaperRegion
         (
             {"EnableCloudwatchLogsExports": ["postgresql"]},
             COMBINATION,
-            f"You cannot use the log types 'postgresql' with engine version aurora-mysql {DEFAULT}",
+            f"You cannot use the log types 'postgresql' with engine version aurora-mysql {DEFAULT_VERSION}",
         ),
         (
             {"DBClusterParameterGroupName": "default.aurora-postgresql17"},
@@ -87,7 +87,7 @@ def test_its_usual_port_is_3306_or_a_free_one_that_all_share(region: PaperRegion
         (
             {"ServerlessV2ScalingConfiguration": {"MinCapacity": 0.5, "MaxCapacity": 300}},
             VALUE,
-            f"Serverless v2 MaxCapacity 300 is not valid for engine version {DEFAULT}",
+            f"Serverless v2 MaxCapacity 300 is not valid for engine version {DEFAULT_VERSION}",
         ),
         (
             {
@@ -133,7 +133,7 @@ def test_engines_are_not_mixed(region: PaperRegion) -> None:
 @pytest.mark.parametrize(
     ("asked", "message"),
     [
-        ({"EngineVersion": "8.0"}, f"Cannot upgrade aurora-mysql from {DEFAULT} to 8.0"),
+        ({"EngineVersion": "8.0"}, f"Cannot upgrade aurora-mysql from {DEFAULT_VERSION} to 8.0"),
         (
             {"CloudwatchLogsExportConfiguration": {"EnableLogTypes": ["postgresql"]}},
             "You cannot use the log types 'postgresql'",
@@ -186,7 +186,7 @@ def test_a_snapshot_is_restored_with_its_own_engine(region: PaperRegion) -> None
     other = {**asked, **MYSQL, "EngineVersion": OLDER}
     assert "when it is restored" in region.rds.refused("RestoreDBClusterFromSnapshot", **other)[1]
     found = region.rds("RestoreDBClusterFromSnapshot", **asked, **MYSQL, BacktrackWindow=60)["DBCluster"]
-    assert (found["Engine"], found["EngineVersion"], found["Port"]) == ("aurora-mysql", DEFAULT, port)
+    assert (found["Engine"], found["EngineVersion"], found["Port"]) == ("aurora-mysql", DEFAULT_VERSION, port)
     assert found["BacktrackWindow"] == 60
 
 

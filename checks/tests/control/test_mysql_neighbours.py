@@ -10,7 +10,7 @@ import pytest
 from aurora_lab.emulator.controlplane.lab_api.faults import FaultError, do_fault
 from aurora_lab.emulator.controlplane.lab_api.status import Measuring, clusters_status
 from aurora_lab.emulator.controlplane.state.events import notify
-from aurora_lab.emulator.runtime.mysql.versions import DEFAULT
+from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
 from support.mysql_paper import create, with_writer
 from support.paper import PaperRegion
 from support.served import Served
@@ -147,7 +147,7 @@ def test_audit_iam_and_instance_logs_get_to_cloudwatch(served: Served) -> None:
 def test_it_is_in_the_status_without_a_first_database(region: PaperRegion) -> None:
     with_writer(region)
     [shown] = clusters_status(region, Measuring())
-    assert (shown["engine_version"], shown["database"]) == (DEFAULT, "")
+    assert (shown["engine_version"], shown["database"]) == (DEFAULT_VERSION, "")
 
 
 def test_there_is_no_storage_node_to_hit(region: PaperRegion) -> None:

@@ -13,7 +13,7 @@ import pytest
 from jupyter_client.manager import start_new_kernel
 
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.runtime.patience import Patience
+from aurora_lab.emulator.runtime.timeouts import StallTimeout
 from support import further
 from support.local_region import LocalRegion, local_region
 
@@ -51,9 +51,9 @@ class Screen:
 
     def until(self, condition: Callable[[], Any], what: str) -> Any:
         """Take messages until it is true."""
-        patience = Patience(SECONDS)
+        patience = StallTimeout(SECONDS)
         while not (found := condition()):
-            assert not patience.ends(), f"not in time: {what}; {self.told()}"
+            assert not patience.expired(), f"not in time: {what}; {self.told()}"
             try:
                 self._take(self.client.get_iopub_msg(timeout=0.1))
             except queue.Empty:

@@ -24,7 +24,7 @@ from aurora_lab.course.real_aws.plan import (
 )
 from aurora_lab.course.real_aws.session import CredentialsError, RealAwsError
 from aurora_lab.course.real_aws.things import LONGEST, NOT_IN_TAGS, person
-from aurora_lab.emulator.runtime import patience
+from aurora_lab.emulator.runtime import timeouts
 from support.fake_account import ACCOUNT, ADA, AWAY, BOB, HOME, OFF, FakeAccount, refusal, tags
 
 pytestmark = pytest.mark.usefixtures("sealed")
@@ -50,8 +50,8 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
     """No test waits."""
     found = Clock()
     monkeypatch.setattr(time, "sleep", found.sleep)
-    monkeypatch.setattr(patience, "monotonic", found.now)
-    monkeypatch.setattr(patience, "crowd", lambda: 1.0)
+    monkeypatch.setattr(timeouts, "monotonic", found.now)
+    monkeypatch.setattr(timeouts, "load_factor", lambda: 1.0)
     return found
 
 

@@ -17,7 +17,7 @@ from aurora_lab.course import kernel_guard, notebooks, surroundings
 from aurora_lab.course.places import find_places
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY, Home
-from aurora_lab.emulator.runtime.environment import using
+from aurora_lab.emulator.runtime.environment import use_environment
 
 LESSON = find_places().lesson("00")
 USERS = {
@@ -37,7 +37,7 @@ def kernel_process(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[
     kernel_guard._is_named_lesson.cache_clear()
     shutil.copy(LESSON, "lesson.ipynb")
     Path("work.ipynb").write_text(notebooks.dumps(notebooks.new()))
-    with using({**USERS, "HOME": str(tmp_path), "PATH": "/usr/bin"}):
+    with use_environment({**USERS, "HOME": str(tmp_path), "PATH": "/usr/bin"}):
         yield
 
 

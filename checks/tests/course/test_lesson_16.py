@@ -13,7 +13,7 @@ import pytest
 from aurora_lab.course.checker import Verdict, judge
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
-from aurora_lab.emulator.runtime import patience
+from aurora_lab.emulator.runtime import timeouts
 
 LESSON = load_lesson(find_places().check_file("16"))
 SIZE = "db.t4g.medium"
@@ -25,8 +25,8 @@ LIVING = {4713: "refunds"}
 @pytest.fixture(autouse=True)
 def no_pauses(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(time, "sleep", lambda _seconds: None)
-    monkeypatch.setattr(patience, "sleep", lambda _seconds: None)
-    monkeypatch.setattr(patience, "monotonic", count().__next__)
+    monkeypatch.setattr(timeouts, "sleep", lambda _seconds: None)
+    monkeypatch.setattr(timeouts, "monotonic", count().__next__)
 
 
 def verdict(

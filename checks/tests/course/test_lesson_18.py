@@ -18,7 +18,7 @@ from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.scenarios.errands import NEEDED, NONE
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from aurora_lab.emulator.runtime.mysql.binaries import VARIABLE
+from aurora_lab.emulator.runtime.mysql.binaries import BIN_VARIABLE
 from aurora_lab.grader import guest
 from aurora_lab.grader.fresh_region import fresh_region
 from aurora_lab.grader.grade import Options
@@ -141,26 +141,26 @@ def test_the_lesson_shows_what_it_says() -> None:
 
 @further.slow("checks/lesson_18/", "aurora_lab/course/scenarios/")
 def test_without_mysql_the_first_cell_says_what_is_missing(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv(VARIABLE, "/nowhere")
+    monkeypatch.setenv(BIN_VARIABLE, "/nowhere")
     notebook = build_solution(source_of("18"), LESSON)
     notebook.cells = [next(cell for cell in notebook.cells if cell.cell_type == "code")]
     notebook.cells.append(notebooks.code("mysql = lab.mysql()", "lesson-13-of-an-earlier-release"))
     needed, optional = filter(None, printed(notebook).splitlines())
-    assert VARIABLE in needed
+    assert BIN_VARIABLE in needed
     assert needed.endswith(NEEDED)
     assert optional == NONE
 
 
 @pytest.mark.ci("a grader without MySQL")
 def test_without_mysql_a_submission_is_not_graded(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv(VARIABLE, "/nowhere")
+    monkeypatch.setenv(BIN_VARIABLE, "/nowhere")
     (graded,) = grade_class([PLACES.source("18").with_suffix(".ipynb")], Options(runtime="embedded"), 1)
     assert not graded.results
-    assert VARIABLE in graded.trouble
+    assert BIN_VARIABLE in graded.trouble
 
 
 def test_a_grader_says_when_another_program_has_mysqls_port(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(guest, "is_free", lambda _host, _port: False)
+    monkeypatch.setattr(guest, "is_port_free", lambda _host, _port: False)
     region: Any = SimpleNamespace(info=SimpleNamespace(address="127.0.0.1"))
     sandbox: Any = SimpleNamespace(own_network=True)
     with pytest.raises(RuntimeUnavailableError, match=r"needs port 3306 of 127\.0\.0\.1"):

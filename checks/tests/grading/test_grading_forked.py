@@ -20,7 +20,7 @@ import pytest
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.emulator.client import launchers
-from aurora_lab.emulator.runtime.processes import alive
+from aurora_lab.emulator.runtime.processes import is_alive
 from aurora_lab.grader import aws_server, forked, sandbox
 from aurora_lab.grader.confinement import visible_paths
 from aurora_lab.grader.forked import Shared, program, sharing
@@ -296,9 +296,9 @@ def test_a_region_ends_with_a_grader_that_is_killed() -> None:
         assert grader.stdout is not None
         pid, templates, home = grader.stdout.readline().split()
         region = psutil.Process(int(pid))
-        assert alive(region)
+        assert is_alive(region)
         grader.kill()
-    eventually(lambda: not alive(region), "the region has ended")
+    eventually(lambda: not is_alive(region), "the region has ended")
     # Whoever is killed cannot clear up; the folders are small, and whoever runs this test does it.
     for folder in (Path(templates).parent, Path(home).parent):
         shutil.rmtree(folder)

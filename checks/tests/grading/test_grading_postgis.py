@@ -12,7 +12,7 @@ from aurora_lab.testing.cluster import create
 
 
 def test_it_is_refused_in_a_sentence() -> None:
-    if rdsutils.compiled(rdsutils.MAJORS[0]) is None:
+    if rdsutils.find_compiled_library(rdsutils.MAJORS[0]) is None:
         pytest.skip("there is no rdsutils for this system")
     with (
         sharing("embedded") as shared,

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from aurora_lab.course.checker import TOO_SLOW
-from aurora_lab.emulator.runtime import patience
+from aurora_lab.emulator.runtime import timeouts
 from aurora_lab.grader import kernel as kernels
 from aurora_lab.grader import many as grading
 from aurora_lab.grader.forked import Shared
@@ -48,9 +48,9 @@ class Machine:
 
     def runs_out(self, monkeypatch: pytest.MonkeyPatch, seconds: float) -> GradingKernel:
         """The kernel after a cell that was never done."""
-        for module in (patience, kernels):
+        for module in (timeouts, kernels):
             monkeypatch.setattr(module, "monotonic", lambda: self.now)
-        monkeypatch.setattr(patience, "crowd", lambda: self.crowd)
+        monkeypatch.setattr(timeouts, "load_factor", lambda: self.crowd)
         kernel = GradingKernel.__new__(GradingKernel)
         vars(kernel).update(kc=self, confined=self, _outputs=[], _loud=0, computed=False, held_up=False)
         with pytest.raises(Empty):

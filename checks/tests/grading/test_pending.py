@@ -13,7 +13,7 @@ from aurora_lab.course.checker import Verdict
 from aurora_lab.course.exercises import Exercise, Mistake, Passed, Pending
 from aurora_lab.course.places import find_places
 from aurora_lab.course.source import only_solution
-from aurora_lab.emulator.runtime import patience
+from aurora_lab.emulator.runtime import timeouts
 from aurora_lab.grader import pending
 from aurora_lab.grader.grade import Options
 from aurora_lab.grader.many import grade_class
@@ -43,8 +43,8 @@ class FakeRegion:
 
     def judge(self, monkeypatch: pytest.MonkeyPatch, mistake: type[Mistake]) -> tuple[Waiter, Verdict]:
         monkeypatch.setattr(pending, "sleep", self.sleep)
-        monkeypatch.setattr(patience, "monotonic", lambda: self.now)
-        monkeypatch.setattr(patience, "crowd", lambda: 1.0)
+        monkeypatch.setattr(timeouts, "monotonic", lambda: self.now)
+        monkeypatch.setattr(timeouts, "load_factor", lambda: 1.0)
 
         def check(_region: object, _evidence: object) -> Passed:
             if self.now < self.until:

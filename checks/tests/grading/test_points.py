@@ -30,7 +30,7 @@ from aurora_lab.course.plaintext import to_text
 from aurora_lab.course.source import only_solution
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.runtime.processes import alive
+from aurora_lab.emulator.runtime.processes import is_alive
 from support import further
 from support.browser_session import browser_page, cell, run
 from support.jupyter_session import Lab, environment, opened
@@ -91,7 +91,7 @@ class Learner:
         found = [path.name for path in temporary.glob("aurora-lab-*")]
         for process in psutil.process_iter(["cmdline", "environ"]):
             words = [*(process.info["cmdline"] or ()), *(process.info["environ"] or {}).values()]
-            if any(f"{temporary}/aurora-lab-" in word for word in words) and alive(process):
+            if any(f"{temporary}/aurora-lab-" in word for word in words) and is_alive(process):
                 found.append(str(process.info["cmdline"]))
         return found
 

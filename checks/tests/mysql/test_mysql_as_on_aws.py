@@ -16,7 +16,7 @@ import pymysql
 import pytest
 
 from aurora_lab.emulator.dataplane.mysql.template import MySqlTemplate
-from aurora_lab.emulator.runtime.mysql.versions import DEFAULT, SERVERS, major
+from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, MYSQL_VERSIONS, major_version
 from aurora_lab.testing.drill.evidence import WATCHER
 from support import further
 from support.mysql_cluster import MASTER, MySqlCluster, mysql_ground
@@ -24,12 +24,12 @@ from support.waiting import eventually
 
 GUIDE = tomllib.loads(Path(__file__).with_name("aws_guide.toml").read_text(encoding="utf-8"))
 README = Path(__file__).resolve().parents[3] / "aurora_lab/README.md"
-VERSION_3 = next(iter(SERVERS))
+VERSION_3 = next(iter(MYSQL_VERSIONS))
 pytestmark = [
     further.slow("aurora_lab/emulator/dataplane/mysql/", "aurora_lab/emulator/runtime/mysql/"),
     pytest.mark.parametrize(
         "new",
-        [DEFAULT, pytest.param(VERSION_3, marks=pytest.mark.ci("Aurora MySQL version 3"))],
+        [DEFAULT_VERSION, pytest.param(VERSION_3, marks=pytest.mark.ci("Aurora MySQL version 3"))],
         indirect=True,
         scope="module",
     ),
@@ -39,7 +39,7 @@ pytestmark = [
 @pytest.fixture(scope="module")
 def new(request: pytest.FixtureRequest) -> Iterator[MySqlCluster]:
     """A cluster of a version, with a reader and without parameters."""
-    if request.param == DEFAULT:
+    if request.param == DEFAULT_VERSION:
         yield request.getfixturevalue("shared")
         return
     with mysql_ground(request.param) as ground, ground.cluster() as made:
@@ -48,7 +48,7 @@ def new(request: pytest.FixtureRequest) -> Iterator[MySqlCluster]:
 
 def family(cluster: MySqlCluster) -> str:
     assert isinstance(cluster.template, MySqlTemplate)
-    return major(cluster.template.version)
+    return major_version(cluster.template.version)
 
 
 def listed(cluster: MySqlCluster, what: str) -> set[str]:
@@ -186,7 +186,7 @@ def test_the_master_user_reaches_neither_the_administrator_nor_files(new: MySqlC
         assert refused(new, statement) in (1045, 1227, 1396, 1702), statement
     assert not file.exists()
     read = f"SELECT LOAD_FILE('{new.plane.layout.key}')"
-    assert run(new, read) == new.plane.mysql_rows(new.one.resource_id, read, ()) == [(None,)]
+    assert run(new, read) == new.plane.query_mysql(new.one.resource_id, read, ()) == [(None,)]
     assert new.ask(new.two, "SELECT user_password FROM mysql.slave_master_info") == [("",)]
 
 
@@ -261,7 +261,7 @@ def test_a_query_and_a_session_are_ended(new: MySqlCluster) -> None:
             new.ask(instance, "CALL mysql.rds_kill(%s)", other.thread_id())
             with pytest.raises(pymysql.OperationalError):
                 other.query("DO SLEEP(30)")
-    ((own,),) = new.plane.mysql_rows(new.one.resource_id, "SELECT CONNECTION_ID()", ())
+    ((own,),) = new.plane.query_mysql(new.one.resource_id, "SELECT CONNECTION_ID()", ())
     for name in ("rds_kill", "rds_kill_query"):
         assert refused(new, f"CALL mysql.{name}({own})") == 1644
 
@@ -281,12 +281,12 @@ def test_the_configuration_takes_only_what_the_guide_allows(new: MySqlCluster) -
 @pytest.mark.parametrize(("log", "column"), [("slow_log", "sql_text"), ("general_log", "argument")])
 def test_a_log_table_is_rotated(new: MySqlCluster, log: str, column: str) -> None:
     switches = "SET GLOBAL log_output = {}, GLOBAL general_log = {on}, GLOBAL slow_query_log = {on}".format
-    new.plane.mysql_rows(new.one.resource_id, switches("'TABLE'", on=1), ())
+    new.plane.query_mysql(new.one.resource_id, switches("'TABLE'", on=1), ())
     try:
         run(new, "SET long_query_time = 0", "SELECT 'logged'", "DO 1")
         run(new, f"CALL mysql.rds_rotate_{log}")
     finally:
-        new.plane.mysql_rows(new.one.resource_id, switches("DEFAULT", on=0), ())
+        new.plane.query_mysql(new.one.resource_id, switches("DEFAULT", on=0), ())
     count = f"SELECT COUNT(*) > 0 FROM mysql.{{}} WHERE {column} = 'SELECT ''logged'''".format
     assert run(new, count(f"{log}_backup")) + run(new, count(log)) == [(1,), (0,)]
     new.plane.start_reader(new.two, new.one)
@@ -325,7 +325,7 @@ def test_the_audit_log_has_the_chosen_events_and_users(new: MySqlCluster) -> Non
 
     def audited(parameters: dict[str, str], *statements: str) -> list[list[str]]:
         """User, operation, object and return code of each entry that a session of the master user causes."""
-        new.plane.apply(replace(new.one, parameters={"server_audit_logging": "ON", **parameters}))
+        new.plane.apply_parameters(replace(new.one, parameters={"server_audit_logging": "ON", **parameters}))
         try:
             with new.connect(new.one) as connection, connection.cursor() as cursor:
                 session = str(connection.thread_id())
@@ -334,10 +334,10 @@ def test_the_audit_log_has_the_chosen_events_and_users(new: MySqlCluster) -> Non
                         cursor.execute(statement)
             gone = f"SELECT COUNT(*) = 0 FROM information_schema.processlist WHERE id = {session}"
             eventually(
-                lambda: new.plane.mysql_rows(new.one.resource_id, gone, ())[0][0], "the session has ended"
+                lambda: new.plane.query_mysql(new.one.resource_id, gone, ())[0][0], "the session has ended"
             )
         finally:
-            new.plane.apply(new.one)
+            new.plane.apply_parameters(new.one)
         lines = file.read_text(encoding="utf-8").splitlines() if file.exists() else []
         rows = [row for row in csv.reader(lines, quotechar="'", escapechar="\\") if row[4] == session]
         assert all(abs(int(row[0]) / 1e6 - time.time()) < 600 and row[1] == "one" for row in rows)

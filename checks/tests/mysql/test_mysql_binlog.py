@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.emulator.dataplane.mysql.binlog import MAGIC, end_at, transactions
+from aurora_lab.emulator.dataplane.mysql.binlog import MAGIC, find_offset_after, read_commit_times
 
 TAGGED = """02 72 00 00 00 02 b5 02 f1 02 56 d8 f9 03 bd 02 22 c5 03 c5 02 c8 04 f1 03 00 00 00 02 04 04 06 08 73 68 6f
 70 08 08 0a 0c 0c 7f 8c b9 8f 5f 49 63 06 10 29 04 12 93 d0 09 c3 65 3d bf"""
@@ -24,7 +24,7 @@ def test_transactions_with_tags_are_found_like_the_others(tmp_path: Path) -> Non
     first, second = (event(42, bytes.fromhex(each)) for each in (TAGGED, REPLICATED))
     log = tmp_path / "binlog.000001"
     log.write_bytes(MAGIC + first + event(2, b"BEGIN") + second + first[:-1])
-    found = dict(transactions(log))
+    found = dict(read_commit_times(log))
     assert list(found) == [4, 4 + len(first) + 24], "and none that is only half written"
     assert list(found.values()) == pytest.approx([1798016647.281036, 1798016647.327074], abs=1e-6)
-    assert end_at(log, 1798016647.3) == list(found)[1]
+    assert find_offset_after(log, 1798016647.3) == list(found)[1]

@@ -18,7 +18,7 @@ def test_sessions_and_what_they_wait_for(cluster: MySqlCluster) -> None:
     cluster.ask(cluster.one, "INSERT INTO tea VALUES (1)")
 
     def seen() -> dict[str, str]:
-        rows = cluster.plane.servers.sessions.rows(cluster.one.name, AuroraMySql.active_sessions)
+        rows = cluster.plane.servers.sessions.query(cluster.one.name, AuroraMySql.active_sessions)
         found = [dimensions(tuple(map(str, row))) for row in rows]
         assert {item["db.user.name"] for item in found} <= {MASTER.username}
         return {item["db.sql.statement"]: item["db.wait_event.name"] for item in found}

@@ -5,17 +5,17 @@ from __future__ import annotations
 import pymysql
 import pytest
 
-from aurora_lab.emulator.runtime.mysql.build import TARGETS, digest
-from aurora_lab.emulator.runtime.mysql.libraries import COMPILED, NAMES
+from aurora_lab.emulator.runtime.mysql.build import TARGETS, source_digest
+from aurora_lab.emulator.runtime.mysql.libraries import COMPILED_FOLDER, LIBRARY_NAMES
 from support.mysql_cluster import MySqlCluster
 
 WRITER = [("one",)]
 
 
-@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.parametrize("name", LIBRARY_NAMES)
 @pytest.mark.parametrize("system", TARGETS)
 def test_a_library_is_made_from_the_present_source(name: str, system: str) -> None:
-    assert digest(name).encode() in (COMPILED / f"{name}-{system}.so").read_bytes()
+    assert source_digest(name).encode() in (COMPILED_FOLDER / f"{name}-{system}.so").read_bytes()
 
 
 @pytest.mark.parametrize(

@@ -15,12 +15,12 @@ from typing import NoReturn
 import pytest
 
 from aurora_lab.emulator.dataplane.mysql import template
-from aurora_lab.emulator.runtime import building
+from aurora_lab.emulator.runtime import installer
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from aurora_lab.emulator.runtime.compiler import fetch_zig
+from aurora_lab.emulator.runtime.compiler import download_zig
 from aurora_lab.emulator.runtime.errors import PermanentStartError
 from aurora_lab.emulator.runtime.mysql import binaries, local_build
-from aurora_lab.emulator.runtime.mysql.libraries import SOURCES
+from aurora_lab.emulator.runtime.mysql.libraries import SOURCE_FOLDER
 from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime
 from support import further
 from support.mysql_cluster import DATABASE, MASTER, MySqlCluster, mysql_ground
@@ -35,22 +35,22 @@ def mac(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     if sys.platform != "linux" or shutil.which("cc") is None:
         pytest.skip("the stand-in for a Mac needs Linux, and the program cc")
     with server_place() as folder:
-        shim, usual = folder / "ignore_case.so", MySqlRuntime._environment
+        shim, usual = folder / "ignore_case.so", MySqlRuntime._server_environment
         source = Path(__file__).with_name("ignore_case.c")
         subprocess.run(["cc", "-shared", "-fPIC", "-o", shim, source], check=True)
         monkeypatch.setattr(
-            MySqlRuntime, "_environment", lambda *given: {**usual(*given), "LD_PRELOAD": str(shim)}
+            MySqlRuntime, "_server_environment", lambda *given: {**usual(*given), "LD_PRELOAD": str(shim)}
         )
-        monkeypatch.setattr(binaries, "compiled", lambda _name: None)
-        build = local_build.local_plugin
-        monkeypatch.setattr(local_build, "local_plugin", lambda _packages: build(folder))
+        monkeypatch.setattr(binaries, "find_compiled_library", lambda _name: None)
+        build = local_build.ensure_local_plugin
+        monkeypatch.setattr(local_build, "ensure_local_plugin", lambda _packages: build(folder))
         yield
 
 
 @further.mysql
 @pytest.mark.usefixtures("mac")
 def test_cluster_works_on_a_disk_that_ignores_case(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(template, "ignores_case", lambda _file: True)
+    monkeypatch.setattr(template, "is_case_insensitive", lambda _file: True)
     with mysql_ground() as ground, ground.cluster() as cluster:
         assert isinstance(cluster, MySqlCluster)
         cluster.one = replace(cluster.one, parameters={"lower_case_table_names": "0"})
@@ -58,7 +58,7 @@ def test_cluster_works_on_a_disk_that_ignores_case(monkeypatch: pytest.MonkeyPat
         role = "SELECT @@lower_case_file_system, @@lower_case_table_names, @@aurora_server_id, @@innodb_read_only"
         assert cluster.ask(cluster.two, role) == [(1, 2, "two", 1)]
         assert cluster.value(cluster.two, "SELECT COUNT(*) FROM information_schema.replica_host_status") == 2
-        assert cluster.plane.apply(cluster.one) == frozenset()
+        assert cluster.plane.apply_parameters(cluster.one) == frozenset()
         cluster.ask(cluster.one, "INSERT INTO acknowledged VALUES (1)")
         moment = time.time()
         cluster.ask(cluster.one, "DELETE FROM acknowledged")
@@ -83,9 +83,9 @@ def test_server_that_refuses_its_options_fails_for_good_with_its_reason() -> Non
 
 def test_a_disk_that_ignores_case_is_recognized(tmp_path: Path) -> None:
     (file := tmp_path / "users.sql").touch()
-    assert template.ignores_case(file) == (tmp_path / "Users.sql").exists()
+    assert template.is_case_insensitive(file) == (tmp_path / "Users.sql").exists()
     (tmp_path / "USERS.SQL").touch()
-    assert template.ignores_case(file)
+    assert template.is_case_insensitive(file)
 
 
 def test_without_any_compiler_the_log_says_what_to_do(
@@ -95,9 +95,9 @@ def test_without_any_compiler_the_log_says_what_to_do(
         raise RuntimeUnavailableError("no network")
 
     monkeypatch.setenv("PATH", str(tmp_path))
-    monkeypatch.setattr(building, "fetch", offline)
+    monkeypatch.setattr(installer, "download_package", offline)
     with caplog.at_level(logging.WARNING):
-        assert local_build.local_plugin(tmp_path) is None
+        assert local_build.ensure_local_plugin(tmp_path) is None
     assert "(no network). Install a C compiler" in caplog.text
     assert list(tmp_path.iterdir()) == []
 
@@ -106,7 +106,7 @@ def test_without_any_compiler_the_log_says_what_to_do(
 def test_plugin_compiles_against_the_headers_of_macos(tmp_path: Path) -> None:
     library = tmp_path / "aurora.so"
     arguments = local_build.compiler_arguments(library, "darwin")
-    fetch_zig(tmp_path)(["cc", "--target=aarch64-macos", "-Wall", "-Werror", *arguments], SOURCES)
+    download_zig(tmp_path)(["cc", "--target=aarch64-macos", "-Wall", "-Werror", *arguments], SOURCE_FOLDER)
     shutil.rmtree(tmp_path / "compiler")
     assert library.read_bytes().startswith(MACH_O)
     assert b"\0__Z15my_printf_errorjPKciz\0" in library.read_bytes(), "with the underscore of macOS's symbols"

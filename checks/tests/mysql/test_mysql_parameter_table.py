@@ -36,7 +36,7 @@ def test_a_running_server_takes_the_dynamic_ones(cluster: MySqlCluster) -> None:
             options = server_options({parameter.name: value}, ANY_HOST)
             if parameter.static:
                 continue
-            waiting = cluster.plane.apply(replace(cluster.one, parameters=options))
+            waiting = cluster.plane.apply_parameters(replace(cluster.one, parameters=options))
             assert waiting == frozenset(), f"{parameter.name} needs a restart"
 
 

@@ -16,11 +16,13 @@ from typing import Any
 import pymysql
 import pytest
 
-from aurora_lab.emulator.dataplane.archive import MOST_BASES, BackupError
-from aurora_lab.emulator.dataplane.mysql import binlog, template
-from aurora_lab.emulator.dataplane.mysql.plane import move_to_innodb, transactions
-from aurora_lab.emulator.dataplane.types import InstanceSpec, NotReachableError, ParameterError, Source
-from aurora_lab.emulator.runtime.mysql.versions import LENIENT
+from aurora_lab.emulator.dataplane.images import BackupError
+from aurora_lab.emulator.dataplane.mysql import binlog, server_options
+from aurora_lab.emulator.dataplane.mysql.bootstrap import convert_tables_to_innodb
+from aurora_lab.emulator.dataplane.mysql.metrics import gtid_position
+from aurora_lab.emulator.dataplane.types import InstanceSpec, NotReachableError, ParameterError, RestoreSource
+from aurora_lab.emulator.dataplane.wal_archive import MAX_BASE_BACKUPS
+from aurora_lab.emulator.runtime.mysql.versions import LENIENT_MARKER
 from support import further
 from support.mysql_cluster import DATABASE, MASTER, MySqlCluster
 from support.small_cluster import Ground
@@ -88,7 +90,7 @@ def test_a_promotion_goes_on_after_its_region_has_died(
         raise KeyboardInterrupt
 
     with monkeypatch.context() as patch:
-        patch.setattr(cluster.plane, "_open_volume", die)
+        patch.setattr(cluster.plane, "_start_writer_on_volume", die)
         with pytest.raises(KeyboardInterrupt):
             cluster.plane.promote(cluster.two, cluster.one)
     cluster.plane = cluster.new_plane()
@@ -115,17 +117,19 @@ def test_any_moment_can_be_restored(
     cluster.start()
     for number in range(5):
         cluster.ask(cluster.one, INSERT)
-        cluster.plane.backup.take(None)
+        cluster.plane.backup.archive_commits(None)
         if links and number == 2:
-            cluster.plane.backup.make_base(cluster.one.name)  # which has all so far; the rest is replayed
+            cluster.plane.backup.create_base_backup(
+                cluster.one.name
+            )  # which has all so far; the rest is replayed
     before = time.time()
     cluster.ask(cluster.one, "DELETE FROM acknowledged")
     then, now = (cluster.folder.with_name(f"{cluster.folder.name}.{name}") for name in ("then", "now"))
-    cluster.plane.export(then, before)
-    cluster.plane.export(now)
+    cluster.plane.export_image(then, before)
+    cluster.plane.export_image(now)
     for image, until, count in ((then, before, 5), (now, None, 0)):
         with ground.cluster() as other:
-            other.plane.restore_volume(Source(image, until), MASTER, DATABASE)
+            other.plane.restore_volume(RestoreSource(image, until), MASTER, DATABASE)
             other.plane.start_writer(other.one)
             assert other.value(other.one, COUNT) == count
 
@@ -150,7 +154,7 @@ def test_a_volume_is_set_back_in_place_and_forward_again(cluster: MySqlCluster) 
         assert cluster.plane.measure(cluster.two.resource_id).lag_ms == 0
         cluster.ask(cluster.one, INSERT)
     assert cluster.value(cluster.one, COUNT) == 2
-    first = cluster.plane.backup.archive.contents().bases[0].at
+    first = cluster.plane.backup.archive.manifest().bases[0].at
     with pytest.raises(BackupError, match="does not reach back"):
         cluster.plane.backtrack(first - 1.0, MASTER)
     assert cluster.value(cluster.one, COUNT) == 2
@@ -169,13 +173,13 @@ def test_a_volume_is_set_back_in_place_and_forward_again(cluster: MySqlCluster) 
 def test_no_moment_is_lost_by_going_back_and_forth(cluster: MySqlCluster) -> None:
     cluster.start()
     moments = []
-    for number in range(MOST_BASES + 1):
+    for number in range(MAX_BASE_BACKUPS + 1):
         cluster.ask(cluster.one, f"INSERT INTO acknowledged VALUES ({number})")
         moments.append(time.time())
         cluster.plane.backtrack(moments[0], MASTER)
         cluster.plane.start_writer(cluster.one)
         assert cluster.value(cluster.one, COUNT) == 1
-    for moment, newest in ((moments[2], 2), (moments[-1], MOST_BASES), (moments[1], 1)):
+    for moment, newest in ((moments[2], 2), (moments[-1], MAX_BASE_BACKUPS), (moments[1], 1)):
         cluster.plane.backtrack(moment, MASTER)
         cluster.plane.start_writer(cluster.one)
         assert cluster.ask(cluster.one, "SELECT i FROM acknowledged ORDER BY i") == [(0,), (newest,)]
@@ -191,7 +195,7 @@ def test_a_reset_of_the_binary_log_is_nothing_to_readers_and_backups(
         for number in range(1, 4):
             cluster.ask(cluster.one, INSERT)
             eventually(lambda: cluster.value(cluster.two, COUNT) == number * 2 - 1, "the reader has it")  # noqa: B023
-            plane.backup.take(None)
+            plane.backup.archive_commits(None)
             if number == 2:
                 plane.kill(cluster.three.resource_id)  # it will lack what is reset
                 cluster.ask(cluster.one, "DELETE FROM acknowledged LIMIT 1")
@@ -203,7 +207,7 @@ def test_a_reset_of_the_binary_log_is_nothing_to_readers_and_backups(
             images.append(
                 (cluster.folder.with_name(f"{cluster.folder.name}.{number}"), time.time(), number * 2)
             )
-            plane.backup.take(None)
+            plane.backup.archive_commits(None)
             assert plane.measure(cluster.two.resource_id).stuck == "the writer's binary log was reset"
             for reader in (cluster.two, cluster.three):
                 plane.start_reader(reader, cluster.one)
@@ -213,12 +217,12 @@ def test_a_reset_of_the_binary_log_is_nothing_to_readers_and_backups(
                 assert (measured.stuck, measured.lag_ms) == ("", 0)
             cursor.execute(COUNT)  # a session on a reader that had all goes on
             assert cursor.fetchone() == (number * 2,)
-    plane.backup.make_base(cluster.one.name)
+    plane.backup.create_base_backup(cluster.one.name)
     cluster.ask(cluster.one, "DELETE FROM acknowledged")
     for image, until, count in images:
-        plane.export(image, until)
+        plane.export_image(image, until)
         with ground.cluster() as other:
-            other.plane.restore_volume(Source(image, until), MASTER, DATABASE)
+            other.plane.restore_volume(RestoreSource(image, until), MASTER, DATABASE)
             other.plane.start_writer(other.one)
             assert other.value(other.one, COUNT) == count
 
@@ -249,7 +253,7 @@ def test_copies_of_the_writer_wait_for_their_turn(cluster: MySqlCluster) -> None
         made = [
             threads.submit(plane.start_reader, each, cluster.one) for each in (cluster.two, cluster.three)
         ]
-        made.append(threads.submit(plane.backup.make_base, cluster.one.name))
+        made.append(threads.submit(plane.backup.create_base_backup, cluster.one.name))
         for each in made:
             each.result()
     assert [cluster.value(each, COUNT) for each in (cluster.two, cluster.three)] == [1, 1]
@@ -304,7 +308,7 @@ def test_rows_of_other_engines_from_earlier_releases_reach_readers_and_backups(
     cluster: MySqlCluster, ground: Ground, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with monkeypatch.context() as patch:
-        patch.delitem(template._OURS, "disabled_storage_engines")  # type: ignore[attr-defined]
+        patch.delitem(server_options._FIXED_OPTIONS, "disabled_storage_engines")  # type: ignore[attr-defined]
         cluster.start()
         cluster.ask(cluster.one, "CREATE TABLE old (i int) ENGINE = MyISAM")
         cluster.ask(cluster.one, "INSERT INTO old VALUES (1), (2)")
@@ -314,9 +318,9 @@ def test_rows_of_other_engines_from_earlier_releases_reach_readers_and_backups(
     cluster.plane.start_writer(cluster.one)
     cluster.plane.start_reader(cluster.two, cluster.one)
     image = cluster.folder.with_name(f"{cluster.folder.name}.image")
-    cluster.plane.export(image, time.time())
+    cluster.plane.export_image(image, time.time())
     with ground.cluster() as other:
-        other.plane.restore_volume(Source(image, time.time()), MASTER, DATABASE)
+        other.plane.restore_volume(RestoreSource(image, time.time()), MASTER, DATABASE)
         other.plane.start_writer(other.one)
         for each, instance in ((cluster, cluster.two), (other, other.one)):
             assert each.value(instance, "SELECT COUNT(*) FROM old") == 2
@@ -327,7 +331,7 @@ def test_a_writer_that_hangs_as_it_starts_holds_nobody_up(cluster: MySqlCluster)
     cluster.start()
     cluster.plane.freeze(cluster.one.resource_id)
     with pytest.raises(NotReachableError):
-        move_to_innodb(cluster.plane.servers, cluster.one.name)
+        convert_tables_to_innodb(cluster.plane.servers, cluster.one.name)
 
 
 @further.mysql
@@ -344,21 +348,21 @@ def test_a_writer_that_a_killed_caller_left_frozen_goes_on(cluster: MySqlCluster
 def test_parameters_are_set_at_once_or_wait_for_a_restart(cluster: MySqlCluster) -> None:
     cluster.start()
     changed = replace(cluster.one, parameters={"max_connections": "77", "performance_schema": "ON"})
-    assert cluster.plane.apply(changed) == {"performance_schema"}
+    assert cluster.plane.apply_parameters(changed) == {"performance_schema"}
     assert cluster.value(cluster.one, "SELECT @@max_connections") == 77
     cluster.restart(changed)
     assert cluster.value(cluster.one, "SELECT @@performance_schema") == 1
-    assert cluster.plane.apply(changed) == frozenset()
+    assert cluster.plane.apply_parameters(changed) == frozenset()
     with pytest.raises(ParameterError, match="time zone"):
-        cluster.plane.apply(replace(cluster.one, parameters={"default_time_zone": "Nowhere/Else"}))
+        cluster.plane.apply_parameters(replace(cluster.one, parameters={"default_time_zone": "Nowhere/Else"}))
 
 
 def test_a_parameter_that_is_reset_has_auroras_default_again(shared: MySqlCluster) -> None:
     shown = "SELECT @@sql_mode, @@require_secure_transport"
     changed = {"sql_mode": "STRICT_ALL_TABLES", "require_secure_transport": "OFF"}
-    shared.plane.apply(replace(shared.one, parameters=changed))
+    shared.plane.apply_parameters(replace(shared.one, parameters=changed))
     assert shared.ask(shared.one, shown) == [("STRICT_ALL_TABLES", 0)]
-    shared.plane.apply(shared.one)
+    shared.plane.apply_parameters(shared.one)
     assert shared.ask(shared.one, shown) == [("NO_ENGINE_SUBSTITUTION", 1)]
 
 
@@ -369,12 +373,12 @@ def test_names_in_lower_case_are_settled_by_the_first_writer(cluster: MySqlClust
     other_case = "SELECT COUNT(*) FROM SHOP.Acknowledged"
     assert cluster.value(cluster.two, other_case) == 0
     with pytest.raises(ParameterError, match="only a new, empty cluster"):
-        cluster.plane.apply(replace(cluster.one, parameters={"lower_case_table_names": "0"}))
+        cluster.plane.apply_parameters(replace(cluster.one, parameters={"lower_case_table_names": "0"}))
     for name, until in (("snapshot", None), ("moment", time.time())):
         image = cluster.folder.with_name(f"{cluster.folder.name}.{name}")
-        cluster.plane.export(image, until)
+        cluster.plane.export_image(image, until)
         with ground.cluster() as other:
-            other.plane.restore_volume(Source(image, until), MASTER, DATABASE)
+            other.plane.restore_volume(RestoreSource(image, until), MASTER, DATABASE)
             (note,) = other.plane.start_writer(replace(other.one, parameters={"lower_case_table_names": "0"}))
             assert "keeps lower_case_table_names = 1" in note
             assert other.value(other.one, other_case) == 0
@@ -386,15 +390,15 @@ def test_the_writer_keeps_its_log_for_the_retention_hours(cluster: MySqlCluster)
     kept = cluster.plane.backup
     cluster.ask(cluster.one, "CALL mysql.rds_set_configuration('binlog retention hours', 2)")
     for _ in range(2):
-        kept.make_base(cluster.one.name)
+        kept.create_base_backup(cluster.one.name)
 
     def left() -> list[int]:
-        kept.tend(time.time())
-        assert [file.name for file in kept.archive.logs()] == [binlog.name(3)]
-        return [binlog.number(row[0]) for row in cluster.ask(cluster.one, "SHOW BINARY LOGS")]
+        kept.reconcile(time.time())
+        assert [file.name for file in kept.archive.binlog_files()] == [binlog.binlog_name(3)]
+        return [binlog.binlog_number(row[0]) for row in cluster.ask(cluster.one, "SHOW BINARY LOGS")]
 
     assert left() == [1, 2, 3]
-    os.utime(cluster.plane.layout.seed / binlog.name(1), (0, time.time() - 3 * 3600))
+    os.utime(cluster.plane.layout.seed / binlog.binlog_name(1), (0, time.time() - 3 * 3600))
     assert left() == [2, 3]
     cluster.ask(cluster.one, "CALL mysql.rds_set_configuration('binlog retention hours', NULL)")
     assert left() == [3]
@@ -405,7 +409,7 @@ def test_time_zones_are_known_by_name(cluster: MySqlCluster) -> None:
     summer = "SELECT CONVERT_TZ('2026-07-01 12:00:00', 'UTC', 'US/Eastern')"
     assert str(cluster.value(cluster.one, summer)) == "2026-07-01 08:00:00"
     assert (
-        cluster.plane.apply(replace(cluster.one, parameters={"default_time_zone": "Asia/Tokyo"}))
+        cluster.plane.apply_parameters(replace(cluster.one, parameters={"default_time_zone": "Asia/Tokyo"}))
         == frozenset()
     )
     assert cluster.value(cluster.one, "SELECT @@time_zone") == "Asia/Tokyo"
@@ -423,21 +427,21 @@ def test_log_that_ends_in_the_middle_of_an_event_is_read_to_there(
     tmp_path: Path, shared: MySqlCluster
 ) -> None:
     shared.ask(shared.one, INSERT)
-    newest = binlog.log_files(shared.plane.layout.seed)[-1]
-    whole = list(binlog.transactions(newest))
+    newest = binlog.list_binlog_files(shared.plane.layout.seed)[-1]
+    whole = list(binlog.read_commit_times(newest))
     assert abs(whole[-1][1] - time.time()) < 60
     torn = tmp_path / "binlog.000001"
     torn.write_bytes(newest.read_bytes()[: whole[-1][0] + 30])
-    assert list(binlog.transactions(torn)) == whole[:-1]
-    assert binlog.end_at(newest, whole[-2][1]) == whole[-1][0]
+    assert list(binlog.read_commit_times(torn)) == whole[:-1]
+    assert binlog.find_offset_after(newest, whole[-2][1]) == whole[-1][0]
 
 
 @pytest.mark.parametrize(
     ("executed", "count"), [("", 0), ("a-b:1-9,\nc-d:1-2", 11), ("a-b:3", 3), ("a-b:1-2:tag:1-5", 7)]
 )
 def test_transactions_are_counted(executed: str, count: int) -> None:
-    assert transactions(executed) == count
+    assert gtid_position(executed) == count
 
 
 def test_a_new_volume_needs_no_notice_about_strict_mode(shared: MySqlCluster) -> None:
-    assert (shared.plane.layout.volume / LENIENT).exists()
+    assert (shared.plane.layout.volume / LENIENT_MARKER).exists()

@@ -20,8 +20,8 @@ from botocore.exceptions import ClientError
 from sqlalchemy import create_engine, text
 
 from aurora_lab.emulator.client.client import endpoint_addresses
-from aurora_lab.emulator.runtime.mysql.binaries import binaries_of
-from aurora_lab.emulator.runtime.mysql.versions import DEFAULT, own_version
+from aurora_lab.emulator.runtime.mysql.binaries import ensure_mysql_binaries
+from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, aurora_version_number
 from aurora_lab.testing.cluster import MYSQL, create
 from aurora_lab.testing.local_names import LocalNames
 from aurora_lab.testing.names import found_by_name
@@ -123,7 +123,11 @@ def test_programs_of_all_kinds_connect_unchanged(region: LocalRegion, shop: str)
             assert session.execute(text("SELECT :word"), {"word": "é'🍕"}).scalar() == "é'🍕"
     # `mysql` has the system look up the name.
     with found_by_name(endpoint_addresses(region.home), os.environ) as way:
-        program = [str(binaries_of(DEFAULT).path("mysql")), "--ssl-mode=VERIFY_IDENTITY", f"--ssl-ca={ca}"]
+        program = [
+            str(ensure_mysql_binaries(DEFAULT_VERSION).path("mysql")),
+            "--ssl-mode=VERIFY_IDENTITY",
+            f"--ssl-ca={ca}",
+        ]
         options = [
             "-h",
             where["host"],
@@ -144,7 +148,7 @@ def test_programs_of_all_kinds_connect_unchanged(region: LocalRegion, shop: str)
             timeout=60,
             check=False,
         )
-    assert done.stdout.strip() == own_version(DEFAULT), done.stderr
+    assert done.stdout.strip() == aurora_version_number(DEFAULT_VERSION), done.stderr
 
 
 def test_a_client_without_tls_is_refused(region: LocalRegion, shop: str) -> None:

@@ -10,16 +10,16 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.emulator.dataplane.archive import BackupError
+from aurora_lab.emulator.dataplane.images import BackupError
 from aurora_lab.emulator.dataplane.mysql import binlog, replay
 from aurora_lab.emulator.dataplane.mysql.scheduled_events import (
     DISABLED,
     ENABLED,
-    REPLICA_SIDE,
+    REPLICA_SIDE_DISABLED,
     EventDdl,
-    parse,
+    parse_event_ddl,
 )
-from aurora_lab.emulator.dataplane.types import Source
+from aurora_lab.emulator.dataplane.types import RestoreSource
 from support import further
 from support.mysql_cluster import DATABASE, MASTER, MySqlCluster
 from support.small_cluster import Ground
@@ -45,7 +45,10 @@ pytestmark = further.slow("aurora_lab/emulator/dataplane/mysql/", "aurora_lab/em
             ("CREATE", "shop", "e", ENABLED),
         ),
         ("ALTER DEFINER = event@user EVENT enable /* disable */ COMMENT 'x'", ("ALTER", "shop", "enable")),
-        ("ALTER EVENT e ON COMPLETION PRESERVE DISABLE ON SLAVE", ("ALTER", "shop", "e", REPLICA_SIDE)),
+        (
+            "ALTER EVENT e ON COMPLETION PRESERVE DISABLE ON SLAVE",
+            ("ALTER", "shop", "e", REPLICA_SIDE_DISABLED),
+        ),
         ("alter event a.e rename to comment disable", ("ALTER", "a", "e", DISABLED, ("shop", "comment"))),
         ('-- why\nDROP EVENT IF EXISTS "e"', ("DROP", "shop", "e")),
         ("DROP SCHEMA IF EXISTS other", ("DROP", "other", None)),
@@ -55,7 +58,7 @@ pytestmark = further.slow("aurora_lab/emulator/dataplane/mysql/", "aurora_lab/em
     ],
 )
 def test_event_ddl_is_parsed(statement: str, parsed: tuple[str, ...] | None) -> None:
-    assert parse("shop", statement) == (parsed and EventDdl(*parsed))
+    assert parse_event_ddl("shop", statement) == (parsed and EventDdl(*parsed))
 
 
 @further.mysql
@@ -68,7 +71,7 @@ def test_events_keep_their_status_in_a_backtrack(cluster: MySqlCluster) -> None:
     cluster.start()
     run(*(f"CREATE EVENT {name} {YEARLY} DO DO 1" for name in ("untouched", "altered", "stopped")))
     run(f"CREATE EVENT off {YEARLY} DISABLE DO DO 1")
-    cluster.plane.backup.make_base(cluster.one.name)
+    cluster.plane.backup.create_base_backup(cluster.one.name)
     run(
         "ALTER EVENT altered COMMENT 'disable'",
         "ALTER EVENT stopped DISABLE",
@@ -109,7 +112,7 @@ def original(shared: MySqlCluster) -> Iterator[Path]:
         shared.ask(shared.one, "FLUSH BINARY LOGS")
         shared.ask(shared.one, "INSERT INTO replayed VALUES (%s)", number)
     image = shared.folder.with_name(f"{shared.folder.name}.replayed")
-    shared.plane.export(image, time.time())
+    shared.plane.export_image(image, time.time())
     yield image
     shutil.rmtree(image)
 
@@ -124,45 +127,45 @@ def image(original: Path, shared: MySqlCluster) -> Iterator[Path]:
 
 
 def drop_last_transaction(file: Path) -> None:
-    os.truncate(file, list(binlog.transactions(file))[-1][0])
+    os.truncate(file, list(binlog.read_commit_times(file))[-1][0])
 
 
 @pytest.mark.parametrize(
     ("index", "message"), [(-2, "is missing from the backup"), (-1, "ends before position")]
 )
 def test_missing_log_file_fails_a_restore_that_needs_it(image: Path, index: int, message: str) -> None:
-    files = binlog.log_files(image / "log")
-    ((_, before_it),) = binlog.transactions(files[-3])
+    files = binlog.list_binlog_files(image / "log")
+    ((_, before_it),) = binlog.read_commit_times(files[-3])
     files[index].unlink()
     for until in (None, time.time()):
         with pytest.raises(BackupError, match=message):
-            replay.plan(image, until)
-    assert replay.plan(image, before_it - 1e-6)
+            replay.plan_replay(image, until)
+    assert replay.plan_replay(image, before_it - 1e-6)
 
 
 def test_truncated_last_log_file_fails_the_restore(image: Path) -> None:
-    drop_last_transaction(binlog.log_files(image / "log")[-1])
+    drop_last_transaction(binlog.list_binlog_files(image / "log")[-1])
     with pytest.raises(BackupError, match="ends before position"):
-        replay.plan(image, time.time())
+        replay.plan_replay(image, time.time())
 
 
 def test_half_written_transaction_is_not_replayed(image: Path) -> None:
-    last = binlog.log_files(image / "log")[-1]
-    whole, ((position, _),) = last.read_bytes(), binlog.transactions(last)
+    last = binlog.list_binlog_files(image / "log")[-1]
+    whole, ((position, _),) = last.read_bytes(), binlog.read_commit_times(last)
     with last.open("ab") as file:
         file.write(whole[position:-5])
-    assert replay.plan(image, None)[-1].files[last] == len(whole)
+    assert replay.plan_replay(image, None)[-1].files[last] == len(whole)
 
 
 @further.mysql
 @pytest.mark.parametrize("damage", ["middle file truncated", "first file missing"])
 def test_replay_that_lacks_transactions_fails(image: Path, ground: Ground, damage: str) -> None:
-    files = binlog.log_files(image / "log")
+    files = binlog.list_binlog_files(image / "log")
     if damage == "middle file truncated":
         drop_last_transaction(files[-2])
     else:
         files[0].unlink()
     with ground.cluster() as other:
         with pytest.raises(BackupError, match=r"lacks the transactions|could not be replayed"):
-            other.plane.restore_volume(Source(image, time.time()), MASTER, DATABASE)
+            other.plane.restore_volume(RestoreSource(image, time.time()), MASTER, DATABASE)
         assert not other.plane.has_volume()

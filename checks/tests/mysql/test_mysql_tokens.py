@@ -10,7 +10,7 @@ import pymysql
 import pytest
 
 from aurora_lab.emulator.client.client import endpoint_doors
-from aurora_lab.emulator.runtime.mysql.versions import DEFAULT
+from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
 from support import further
 from support.local_region import MASTER, PASSWORD, LocalRegion, local_region
 from support.mysql_cluster import mysql_runtime
@@ -22,7 +22,10 @@ WHO = "SELECT CURRENT_USER(), @@innodb_read_only"
 
 @pytest.fixture(
     scope="module",
-    params=[DEFAULT, pytest.param("8.0.mysql_aurora.3.05.2", marks=pytest.mark.ci("Aurora MySQL version 3"))],
+    params=[
+        DEFAULT_VERSION,
+        pytest.param("8.0.mysql_aurora.3.05.2", marks=pytest.mark.ci("Aurora MySQL version 3")),
+    ],
 )
 def region(request: pytest.FixtureRequest) -> Iterator[LocalRegion]:
     mysql_runtime(request.param)

@@ -11,8 +11,8 @@ import pymysql
 import pytest
 
 from aurora_lab.emulator.client.client import endpoint_doors
-from aurora_lab.emulator.runtime.mysql.server import running_below
-from aurora_lab.emulator.runtime.mysql.versions import DEFAULT, EARLIER, own_version
+from aurora_lab.emulator.runtime.mysql.server import find_mysql_servers
+from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, LEGACY_VERSION, aurora_version_number
 from support.local_region import MASTER, PASSWORD, LocalRegion, local_region, unique
 from support.mysql_cluster import mysql_runtime
 from support.waiting import eventually
@@ -33,7 +33,7 @@ BEFORE, AFTER = [("É🍕",)], [("É🍕",), ("X",)]
 
 @pytest.fixture(scope="module")
 def region() -> Iterator[LocalRegion]:
-    for version in (OLDER, DEFAULT):
+    for version in (OLDER, DEFAULT_VERSION):
         mysql_runtime(version)
     with local_region(scale=30.0) as found:
         yield found
@@ -81,19 +81,22 @@ def cluster(region: LocalRegion, version: str = OLDER, instances: int = 1) -> st
 
 def begin(region: LocalRegion, name: str) -> None:
     region.rds.modify_db_cluster(
-        DBClusterIdentifier=name, EngineVersion=DEFAULT, AllowMajorVersionUpgrade=True, ApplyImmediately=True
+        DBClusterIdentifier=name,
+        EngineVersion=DEFAULT_VERSION,
+        AllowMajorVersionUpgrade=True,
+        ApplyImmediately=True,
     )
 
 
 def version_after(region: LocalRegion, name: str) -> str:
     region.wait_available(name, 240)
     version = str(region.describe(name)["EngineVersion"])
-    assert ask(region, name, "SELECT AURORA_VERSION()") == [(own_version(version),)]
+    assert ask(region, name, "SELECT AURORA_VERSION()") == [(aurora_version_number(version),)]
     return version
 
 
 def converting(region: LocalRegion) -> list[Any]:
-    return [each for each in running_below(region.home.data) if "upgraded.new-" in str(each.spec.data)]
+    return [each for each in find_mysql_servers(region.home.data) if "upgraded.new-" in str(each.spec.data)]
 
 
 def events(region: LocalRegion, name: str) -> str:
@@ -123,13 +126,16 @@ def test_a_cluster_is_upgraded_when_nothing_is_in_the_way(region: LocalRegion) -
 
     ask(region, name, "XA ROLLBACK 'a'", "DROP TABLE floats, parts")
     begin(region, name)
-    assert version_after(region, name) == DEFAULT, events(region, name)
+    assert version_after(region, name) == DEFAULT_VERSION, events(region, name)
     ask(region, name, WRITE)
     assert ask(region, name, READ, user="app", password="of-the-app-7") == AFTER
     assert "SET_ANY_DEFINER" in str(ask(region, name, "SHOW GRANTS"))
     reader = "SELECT @@innodb_read_only, AURORA_VERSION(), COUNT(*) FROM notes"
     eventually(
-        lambda: ask(region, name, reader, endpoint="ReaderEndpoint") == [(1, own_version(DEFAULT), 2)],
+        lambda: (
+            ask(region, name, reader, endpoint="ReaderEndpoint")
+            == [(1, aurora_version_number(DEFAULT_VERSION), 2)]
+        ),
         "the reader follows",
     )
 
@@ -148,7 +154,7 @@ def test_a_cluster_is_upgraded_when_nothing_is_in_the_way(region: LocalRegion) -
         SnapshotIdentifier=snapshot["DBClusterSnapshotIdentifier"],
         Engine="aurora-mysql",
     )
-    for copy, expected in {"after": (DEFAULT, AFTER), "before": (OLDER, BEFORE)}.items():
+    for copy, expected in {"after": (DEFAULT_VERSION, AFTER), "before": (OLDER, BEFORE)}.items():
         add(region, copy)
         assert (version_after(region, copy), ask(region, copy, READ)) == expected
 
@@ -167,13 +173,13 @@ def test_a_failed_upgrade_changes_nothing_and_an_interrupted_one_goes_on(region:
     eventually(lambda: converting(region), "the new version works on its copy", 120)
     region.kill()
     region.start()
-    assert version_after(region, name) == DEFAULT, events(region, name)
+    assert version_after(region, name) == DEFAULT_VERSION, events(region, name)
     assert ask(region, name, READ) == AFTER
     assert not list(Path(region.home.data).glob("clusters/*/volume/upgraded*"))
 
 
 def test_the_default_of_earlier_releases_gets_todays_version(region: LocalRegion) -> None:
-    name = cluster(region, EARLIER)
+    name = cluster(region, LEGACY_VERSION)
     begin(region, name)
-    assert (version_after(region, name), ask(region, name, READ)) == (DEFAULT, BEFORE)
+    assert (version_after(region, name), ask(region, name, READ)) == (DEFAULT_VERSION, BEFORE)
     assert "the new version isn't strict" in str(events(region, name))

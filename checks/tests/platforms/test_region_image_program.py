@@ -19,7 +19,7 @@ import pytest
 
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.runtime.ports import free_server_port
+from aurora_lab.emulator.runtime.ports import find_free_port
 from aurora_lab.testing.cluster import ProgramCluster
 from support.local_region import short_folder, template_folder
 
@@ -42,7 +42,7 @@ def program() -> ModuleType:
 def free_ports(count: int) -> list[int]:
     found: list[int] = []
     while len(found) < count:
-        found.append(free_server_port(found))
+        found.append(find_free_port(found))
     return found
 
 

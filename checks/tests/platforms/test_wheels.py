@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.emulator.runtime import building
+from aurora_lab.emulator.runtime import package_cache
 from support.running import ran
 
 PROJECT = Path(__file__).resolve().parents[3] / "pyproject.toml"
@@ -29,6 +29,6 @@ def test_every_package_has_a_wheel(system: str) -> None:
     mac = {**os.environ, "MACOSX_DEPLOYMENT_TARGET": "15.0"}
     chosen = ran([*asked, PROJECT], env=mac, timeout=200)
     assert chosen.returncode == 0, chosen.stderr
-    packages = f"{chosen.stdout}\n{building.INSTALLER}\n"
+    packages = f"{chosen.stdout}\n{package_cache.RATTLER_PACKAGE}\n"
     wheels = ran([*asked, "--no-deps", "--only-binary", ":all:", "-"], env=mac, input=packages, timeout=200)
     assert wheels.returncode == 0, wheels.stderr

@@ -16,7 +16,7 @@ from typing import Any
 import psycopg
 import pytest
 
-from aurora_lab.emulator.runtime.binaries import client_bin
+from aurora_lab.emulator.runtime.binaries import client_bin_folder
 from aurora_lab.testing.cluster import ProgramCluster, own_cluster
 from aurora_lab.testing.drill import evidence, triggers
 from aurora_lab.testing.drill.evidence import Confirmed
@@ -265,7 +265,7 @@ def printed(cluster: ProgramCluster, program: str, *arguments: str) -> str:
     """What a program of PostgreSQL's prints, without what differs each time."""
     variables = {**environment(cluster, os.environ), "PGHOSTADDR": info_of(cluster.home).address}
     done = subprocess.run(
-        [client_bin() / program, *arguments],
+        [client_bin_folder() / program, *arguments],
         env=variables,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,

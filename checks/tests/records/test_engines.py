@@ -14,7 +14,7 @@ from aurora_lab.emulator.controlplane.engines.versions import Engines
 from aurora_lab.emulator.controlplane.metadata.certificates import AUTHORITY_NAMES
 from aurora_lab.emulator.controlplane.metadata.engines import OTHER_ENGINES, check_engine_version
 from aurora_lab.emulator.controlplane.rds.provider import RdsProvider
-from aurora_lab.emulator.dataplane.template import Template
+from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 from aurora_lab.emulator.runtime.base import Runtime
 from support.paper import PaperRuntime
 from support.records_region import FAMILY, Client, PlainRegion, model_text, refused
@@ -239,7 +239,7 @@ def test_a_version_that_has_never_been(call: Client) -> None:
 def test_each_engine_answers_everything(name: str, tmp_path: Path) -> None:
     engine, runtime = ENGINES[name], cast(Runtime, PaperRuntime())
     assert [each for each in Engine.__annotations__ if not hasattr(engine, each)] == []
-    template = cast(Template, SimpleNamespace(runtime=runtime, folder=tmp_path, settings=list))
+    template = cast(PostgreSqlTemplate, SimpleNamespace(runtime=runtime, folder=tmp_path, settings=list))
     engines = Engines(runtime, template)
     version = engine.installed(engines, None)
     major = engine.major(version)
@@ -257,7 +257,7 @@ def test_each_engine_answers_everything(name: str, tmp_path: Path) -> None:
     plane = engine.plane(
         engines, version, tmp_path / "one", tmp_path / "backup", (tmp_path, tmp_path, "secret")
     )
-    assert (plane.has_volume(), plane.running("db-1"), plane.promoted()) == (False, False, None)
+    assert (plane.has_volume(), plane.is_running("db-1"), plane.promoted_successor()) == (False, False, None)
     assert type(plane.backup.archive) is type(engine.archive(runtime, tmp_path / "backup"))
     log = engine.log(tmp_path / "one", "db-1")
     assert set(engine.exports(log)) <= set(engine.log_types)

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from aurora_lab.emulator.controlplane.metadata.engines import check_engine_version
-from aurora_lab.emulator.runtime.mysql.versions import DEFAULT, EARLIER
+from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, LEGACY_VERSION
 from support.records_region import Client, PlainRegion, refused
 
 MYSQL = {"Engine": "aurora-mysql"}
@@ -16,7 +16,7 @@ OLDER = "8.0.mysql_aurora.3.05.2"
 
 def test_its_versions(call: Client) -> None:
     older, _, newer = call("DescribeDBEngineVersions", **MYSQL)["DBEngineVersions"]
-    assert (older["EngineVersion"], newer["EngineVersion"]) == (OLDER, DEFAULT)
+    assert (older["EngineVersion"], newer["EngineVersion"]) == (OLDER, DEFAULT_VERSION)
     assert (older["DBParameterGroupFamily"], newer["DBParameterGroupFamily"]) == (
         "aurora-mysql8.0",
         "aurora-mysql8.4",
@@ -26,7 +26,7 @@ def test_its_versions(call: Client) -> None:
     assert older["ServerlessV2FeaturesSupport"] == {"MinCapacity": 0.5, "MaxCapacity": 128.0}
     assert newer["ServerlessV2FeaturesSupport"] == {"MinCapacity": 0.0, "MaxCapacity": 256.0}
     target = older["ValidUpgradeTarget"][-1]
-    assert (target["EngineVersion"], target["IsMajorVersionUpgrade"]) == (DEFAULT, True)
+    assert (target["EngineVersion"], target["IsMajorVersionUpgrade"]) == (DEFAULT_VERSION, True)
     assert newer["ValidUpgradeTarget"] == []
     for item in (older, newer):
         assert not item["SupportsGlobalDatabases"]
@@ -36,12 +36,12 @@ def test_its_versions(call: Client) -> None:
 @pytest.mark.parametrize(
     ("asked", "found"),
     [
-        ({"DefaultOnly": True}, [DEFAULT]),
+        ({"DefaultOnly": True}, [DEFAULT_VERSION]),
         ({"EngineVersion": "8.0", "DefaultOnly": True}, [OLDER]),
         ({"EngineVersion": "8.0"}, [OLDER]),
         ({"EngineVersion": OLDER}, [OLDER]),
         ({"EngineVersion": "5.7"}, []),
-        ({"DBParameterGroupFamily": "aurora-mysql8.4"}, [EARLIER, DEFAULT]),
+        ({"DBParameterGroupFamily": "aurora-mysql8.4"}, [LEGACY_VERSION, DEFAULT_VERSION]),
     ],
 )
 def test_looking_versions_up(call: Client, asked: dict[str, Any], found: list[str]) -> None:
@@ -51,8 +51,14 @@ def test_looking_versions_up(call: Client, asked: dict[str, Any], found: list[st
 
 def test_the_version_of_a_new_cluster(region: PlainRegion) -> None:
     as_on_aws = "8.4.mysql_aurora.8.4.7"
-    both = ((None, DEFAULT), ("8.4", DEFAULT), (as_on_aws, DEFAULT), ("8.0", OLDER), (OLDER, OLDER))
-    for asked, found in (*both, (EARLIER, EARLIER)):
+    both = (
+        (None, DEFAULT_VERSION),
+        ("8.4", DEFAULT_VERSION),
+        (as_on_aws, DEFAULT_VERSION),
+        ("8.0", OLDER),
+        (OLDER, OLDER),
+    )
+    for asked, found in (*both, (LEGACY_VERSION, LEGACY_VERSION)):
         assert check_engine_version(region, "aurora-mysql", asked) == found  # type: ignore[arg-type]
 
 
@@ -67,10 +73,12 @@ def test_its_support(call: Client) -> None:
 
 
 def test_what_can_be_ordered(call: Client) -> None:
-    asked = {**MYSQL, "EngineVersion": DEFAULT, "LicenseModel": "general-public-license"}
+    asked = {**MYSQL, "EngineVersion": DEFAULT_VERSION, "LicenseModel": "general-public-license"}
     options = call("DescribeOrderableDBInstanceOptions", **asked)["OrderableDBInstanceOptions"]
     assert {"db.r6g.large", "db.serverless", "db.t4g.medium"} <= {item["DBInstanceClass"] for item in options}
-    assert {(item["Engine"], item["EngineVersion"]) for item in options} == {("aurora-mysql", DEFAULT)}
+    assert {(item["Engine"], item["EngineVersion"]) for item in options} == {
+        ("aurora-mysql", DEFAULT_VERSION)
+    }
     asked["LicenseModel"] = "postgresql-license"
     assert call("DescribeOrderableDBInstanceOptions", **asked)["OrderableDBInstanceOptions"] == []
 

@@ -9,7 +9,7 @@ import pytest
 from aurora_lab.emulator.controlplane.engines.versions import Catalogue
 from aurora_lab.emulator.controlplane.parameters.effects import effective_parameters
 from aurora_lab.emulator.controlplane.parameters.mysql.table import table
-from aurora_lab.emulator.runtime.mysql.versions import DEFAULT
+from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
 from support.records_region import Client, PlainRegion, a_cluster, an_instance, refused
 
 FAMILY = "aurora-mysql8.4"
@@ -42,7 +42,7 @@ def given(region: PlainRegion, **more: Any) -> dict[str, str]:
     """What the server of an instance gets that is in both groups."""
     cluster: Any = a_cluster(region, DBClusterParameterGroup="mine", Port=3306, **more)
     instance: Any = an_instance(region, group="its", Engine="aurora-mysql")
-    return effective_parameters(region.store, Catalogue(DEFAULT, []), cluster, instance)
+    return effective_parameters(region.store, Catalogue(DEFAULT_VERSION, []), cluster, instance)
 
 
 def test_a_cluster_group_has_all_and_an_instances_group_some(call: Client) -> None:

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from aurora_lab.emulator.runtime.select import choose
+from aurora_lab.emulator.runtime.select import select_runtime
 from support.local_proxies import proxy_before
 from support.local_region import QUICK, LocalRegion, delete_clusters, delete_databases, local_region
 
@@ -68,7 +68,7 @@ def _embedded_region() -> Iterator[SharedRegion]:
 def _containers_region() -> Iterator[SharedRegion]:
     """That of containers; skipped with the reason where there is no engine."""
     try:
-        runtime, _ = choose("containers", Path("/nowhere"))
+        runtime, _ = select_runtime("containers", Path("/nowhere"))
     except RuntimeUnavailableError as error:
         pytest.skip(f"containers cannot run here: {error}")
     runtime.close()

@@ -9,7 +9,11 @@ from typing import Any
 import psycopg
 import pytest
 
-from aurora_lab.emulator.dataplane.logical_copy import GRANTS, SCHEMA, VIEWS
+from aurora_lab.emulator.dataplane.logical_replication import (
+    GRANTS_FINGERPRINT_SQL,
+    SCHEMA_FINGERPRINT_SQL,
+    VIEWS_FINGERPRINT_SQL,
+)
 from support import further
 from support.chance import seeded
 from support.local_proxies import proxy_before
@@ -166,7 +170,7 @@ def test_all_ddl_is_noticed_and_nothing_else(region: LocalRegion) -> None:
     with region.connect(host) as connection, region.connect(host) as other:
 
         def fingerprint() -> object:
-            return connection.execute(SCHEMA.encode()).fetchall()
+            return connection.execute(SCHEMA_FINGERPRINT_SQL.encode()).fetchall()
 
         connection.execute("CREATE TABLE item (id int PRIMARY KEY, price int DEFAULT 1)")
         connection.execute("CREATE TYPE size AS ENUM ('S')")
@@ -203,7 +207,10 @@ def test_views_and_grants_have_fingerprints_of_their_own(region: LocalRegion) ->
     with region.connect(host) as connection, region.connect(host) as other:
 
         def prints() -> tuple[object, ...]:
-            return tuple(connection.execute(query.encode()).fetchone() for query in (VIEWS, GRANTS))
+            return tuple(
+                connection.execute(query.encode()).fetchone()
+                for query in (VIEWS_FINGERPRINT_SQL, GRANTS_FINGERPRINT_SQL)
+            )
 
         connection.execute("CREATE TABLE item (id int PRIMARY KEY)")
         connection.execute("CREATE MATERIALIZED VIEW total AS SELECT count(*) FROM item")

@@ -7,7 +7,7 @@ import pytest
 
 from aurora_lab.course.region_view import Login, RegionView
 from aurora_lab.emulator.controlplane.engines.postgresql import RESERVED_WORDS
-from aurora_lab.emulator.runtime.ports import free_server_port
+from aurora_lab.emulator.runtime.ports import find_free_port
 from support.local_region import MASTER, PASSWORD, LocalRegion, eventually, on_each_runtime, refused, unique
 
 pytestmark = pytest.mark.user
@@ -42,7 +42,7 @@ def test_postgresql_reserves_the_words_that_no_master_user_may_have(region: Loca
 def test_another_port_ends_the_connections_and_is_where_the_cluster_answers(
     region: LocalRegion,
 ) -> None:
-    port = free_server_port()
+    port = find_free_port()
     name = region.cluster(instances=2)
     hosts = [region.describe(name)[kind] for kind in ("Endpoint", "ReaderEndpoint")]
     hosts.append(region.instances(name)[f"{name}-2"]["Endpoint"]["Address"])

@@ -14,7 +14,7 @@ from botocore.exceptions import ClientError
 
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.api.errors import internal_failure
-from aurora_lab.emulator.runtime.disk import is_full
+from aurora_lab.emulator.runtime.disk import is_disk_full_error
 from support.local_region import MASTER, PASSWORD, LocalRegion, eventually, template_folder
 from support.server_place import fill, small_disk
 from support.stub_region import boto, serving
@@ -69,7 +69,7 @@ def test_a_full_disk_is_known_by_all_its_names() -> None:
         sqlite3.OperationalError("database or disk is full"),
         RuntimeError('could not extend file "base/5/16474": No space left on device'),
     ):
-        assert is_full(error)
+        assert is_disk_full_error(error)
         try:
             raise ValueError("a step failed") from error
         except ValueError as later:

@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.runtime.building import own_folder
+from aurora_lab.emulator.runtime.package_cache import cache_folder
 from support.running import ran
 
 LATER = {
@@ -58,7 +58,7 @@ def imported(home: Home) -> set[str]:
         "--runtime",
         "embedded",
         "--templates",
-        str(own_folder() / "templates"),
+        str(cache_folder() / "templates"),
     ]
     return set(json.loads(ran([sys.executable, "-c", PROGRAM, *options], check=True, timeout=None).stdout))
 

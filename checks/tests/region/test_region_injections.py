@@ -14,7 +14,7 @@ from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.clusters import injections
 from aurora_lab.emulator.controlplane.clusters.injections import Injection
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from aurora_lab.emulator.runtime.select import choose
+from aurora_lab.emulator.runtime.select import select_runtime
 from support import further
 from support.local_region import LocalRegion, eventually, local_region
 
@@ -68,7 +68,7 @@ class Target:
 def target(request: pytest.FixtureRequest) -> Iterator[Target]:
     """In a region of its own, which a test may kill."""
     try:
-        choose(request.param, Path("/nowhere"))[0].close()
+        select_runtime(request.param, Path("/nowhere"))[0].close()
     except RuntimeUnavailableError as error:
         pytest.skip(f"{request.param} cannot run here: {error}")
     with local_region(request.param) as region:

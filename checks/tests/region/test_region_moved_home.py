@@ -12,7 +12,7 @@ import pytest
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane import daemon
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
-from aurora_lab.emulator.runtime.processes import alive
+from aurora_lab.emulator.runtime.processes import is_alive
 from support.local_region import LocalRegion, eventually, short_folder, template_folder
 
 pytestmark = pytest.mark.user
@@ -49,7 +49,7 @@ def test_a_region_whose_folder_is_renamed_ends_and_goes_on_in_the_new_place(fold
     old.ask(endpoint, "CREATE TABLE kept AS SELECT 42 AS answer")
     (folder / "home").rename(folder / "moved")
     newer, _ = begun(folder / "home")
-    eventually(lambda: not alive(process), "the region has ended")
+    eventually(lambda: not is_alive(process), "the region has ended")
     assert servers(folder / "home/data/clusters") == []
     # What is there now is another one's.
     assert newer.info.pid != process.pid
@@ -68,7 +68,7 @@ def test_a_region_whose_folder_is_deleted_ends_with_its_servers(folder: Path) ->
     data = region.home.data
     assert servers(data)
     shutil.rmtree(folder / "home", ignore_errors=True)
-    eventually(lambda: not alive(process), "the region has ended")
+    eventually(lambda: not is_alive(process), "the region has ended")
     eventually(lambda: not servers(data), "its servers have ended")
     shutil.rmtree(folder / "home", ignore_errors=True)
 

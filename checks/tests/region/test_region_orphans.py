@@ -13,13 +13,13 @@ import psutil
 import pytest
 
 from aurora_lab.emulator.client.sweeping import sweep
-from aurora_lab.emulator.runtime import owned
+from aurora_lab.emulator.runtime import ownership
 from aurora_lab.grader.fresh_region import fresh_region
 from support import further
 
 MAKES = (
-    "import tempfile; from aurora_lab.emulator.runtime import owned; "
-    "print(tempfile.mkdtemp(prefix=owned.prefix('grade')))"
+    "import tempfile; from aurora_lab.emulator.runtime import ownership; "
+    "print(tempfile.mkdtemp(prefix=ownership.temp_prefix('grade')))"
 )
 Start = Callable[[Path], subprocess.Popen[bytes]]
 
@@ -46,7 +46,7 @@ def test_sweep_ends_servers_in_folders_of_dead_owners(
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     monkeypatch.setattr(tempfile, "tempdir", None)
     dead = Path(subprocess.check_output([sys.executable, "-c", MAKES], text=True).strip())
-    living = Path(tempfile.mkdtemp(prefix=owned.prefix("grade")))
+    living = Path(tempfile.mkdtemp(prefix=ownership.temp_prefix("grade")))
     places = ("aurora-lab-run-a/home/data/clusters/c/volume/seed", "templates/mysql.making-1/data")
     orphans = [fake_mysqld(dead / place) for place in places]
     other = fake_mysqld(living / places[0])

@@ -6,7 +6,7 @@ import psycopg
 import pytest
 
 from aurora_lab.emulator.runtime import postgis, rdsutils
-from aurora_lab.emulator.runtime.binaries import client_bin
+from aurora_lab.emulator.runtime.binaries import client_bin_folder
 from support.local_region import MASTER, PASSWORD, LocalRegion, delete_cluster, unique
 from support.local_upgrades import NEWEST, UPGRADE_SECONDS, upgrade
 from support.running import ran
@@ -39,12 +39,12 @@ ANSWERS = {
 
 @pytest.fixture(autouse=True)
 def _fetched() -> None:
-    if rdsutils.compiled(rdsutils.MAJORS[0]) is None:
+    if rdsutils.find_compiled_library(rdsutils.MAJORS[0]) is None:
         pytest.skip("there is no rdsutils for this system")
     try:
         for major in postgis.VERSIONS:
-            postgis.provide(major)
-    except postgis.NotFetchedError as error:
+            postgis.ensure_postgis(major)
+    except postgis.PostgisUnavailableError as error:
         pytest.skip(f"{error} ({error.detail})")
 
 
@@ -80,8 +80,10 @@ def test_the_steps_of_the_guide_and_a_dump(region: LocalRegion) -> None:
     region.ask(host, PLACES)
     assert answers(region, host) == ANSWERS
     way = ("--host", host, "--username", MASTER, "--dbname")
-    dump = ran([client_bin() / "pg_dump", *way, "postgres"], env=region.environment(), check=True).stdout
-    psql = [client_bin() / "psql", "--set=ON_ERROR_STOP=1", *way, "again"]
+    dump = ran(
+        [client_bin_folder() / "pg_dump", *way, "postgres"], env=region.environment(), check=True
+    ).stdout
+    psql = [client_bin_folder() / "psql", "--set=ON_ERROR_STOP=1", *way, "again"]
     restored = ran(psql, input=dump, env=region.environment())
     assert (restored.returncode, restored.stderr) == (0, "")
     assert answers(region, host, dbname="again") == ANSWERS

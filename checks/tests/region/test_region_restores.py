@@ -150,7 +150,7 @@ def folder_of(region: LocalRegion, cluster: str) -> Path:
 
 
 def is_at_work(on: Path) -> bool:
-    return bool(list(processes.command_lines(str(on))))
+    return bool(list(processes.scan_command_lines(str(on))))
 
 
 def test_a_restore_and_a_reader_that_are_being_made_are_deleted_at_once(region: LocalRegion) -> None:
@@ -169,7 +169,7 @@ def test_a_restore_and_a_reader_that_are_being_made_are_deleted_at_once(region: 
         DBClusterIdentifier=restored, SnapshotIdentifier=snapshot, Engine="aurora-postgresql"
     )
     unwanted = folder_of(region, restored)
-    eventually(lambda: list(processes.main_processes(unwanted)), "a server replays")
+    eventually(lambda: list(processes.find_postmasters(unwanted)), "a server replays")
     rds.delete_db_cluster(DBClusterIdentifier=restored, SkipFinalSnapshot=True, DeleteAutomatedBackups=False)
 
     def names(items: str, key: str, found: dict[str, Any]) -> set[str]:

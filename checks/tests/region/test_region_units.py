@@ -30,7 +30,7 @@ from aurora_lab.emulator.controlplane.store import StateError, Store
 from aurora_lab.emulator.endpoints.dns import Record
 from aurora_lab.emulator.endpoints.router import PortTakenError
 from aurora_lab.emulator.runtime.base import Runtime
-from aurora_lab.emulator.runtime.ports import SERVER_PORTS, NoPortError, free_server_port, is_free
+from aurora_lab.emulator.runtime.ports import SERVER_PORTS, NoFreePortError, find_free_port, is_port_free
 from aurora_lab.models.promotion import ATTEMPTS_BY_TIER, Candidate, promotion_order
 from support.local_region import short_folder
 
@@ -142,11 +142,11 @@ def test_a_port_in_use_is_not_handed_out() -> None:
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))
         taken.listen()
-        assert not is_free("127.0.0.1", taken.getsockname()[1])
-    port = free_server_port()
-    assert is_free("127.0.0.1", port)
-    with pytest.raises(NoPortError, match="aurora-lab stop"):
-        free_server_port(SERVER_PORTS)
+        assert not is_port_free("127.0.0.1", taken.getsockname()[1])
+    port = find_free_port()
+    assert is_port_free("127.0.0.1", port)
+    with pytest.raises(NoFreePortError, match="aurora-lab stop"):
+        find_free_port(SERVER_PORTS)
 
 
 def test_who_seeds_chance_alike_does_not_choose_the_same_port() -> None:
@@ -154,7 +154,7 @@ def test_who_seeds_chance_alike_does_not_choose_the_same_port() -> None:
     chosen = set()
     for _ in range(5):
         random.seed(7)
-        chosen.add(free_server_port())
+        chosen.add(find_free_port())
     assert len(chosen) > 1
 
 

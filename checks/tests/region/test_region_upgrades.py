@@ -8,7 +8,7 @@ import pytest
 
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.store import Store
-from aurora_lab.emulator.runtime.versions import OFFERED
+from aurora_lab.emulator.runtime.versions import OFFERED_VERSIONS
 from support import further
 from support.chance import seeded
 from support.local_region import (
@@ -214,7 +214,7 @@ def test_an_update_of_the_lab_brings_a_later_minor_version(region: LocalRegion) 
     region.wait_available(name)
     cluster, (instance,) = region.describe(name), region.instances(name).values()
     now = cluster["EngineVersion"]
-    assert (now in OFFERED, instance["EngineVersion"]) == (True, now)
+    assert (now in OFFERED_VERSIONS, instance["EngineVersion"]) == (True, now)
     eventually(lambda: not region.refusal(cluster["Endpoint"]), "a region that has just started finds it")
     assert region.ask(cluster["Endpoint"], "SHOW server_version") == [(now,)]
     assert f"Database cluster has been patched: source version 17.1 => {now}." in region.messages(name)

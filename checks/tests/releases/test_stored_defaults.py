@@ -14,8 +14,8 @@ from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.controlplane.notices import take_notices
 from aurora_lab.emulator.controlplane.parameters import aurora
 from aurora_lab.emulator.controlplane.strict_mode import STRICT
-from aurora_lab.emulator.dataplane.mysql.template import options
-from aurora_lab.emulator.runtime.mysql.versions import SERVERS
+from aurora_lab.emulator.dataplane.mysql.server_options import build_server_options
+from aurora_lab.emulator.runtime.mysql.versions import MYSQL_VERSIONS
 from support.paper import LOGIN, paper_region
 
 VERSION_3, EARLIER, VERSION_84 = "8.0.mysql_aurora.3.05.2", "8.4.mysql_aurora.8.4.2", "8.4.mysql_aurora.8.4.7"
@@ -55,15 +55,16 @@ POSTGRESQL = """array_nulls backslash_quote bytea_output check_function_bodies c
 """PostgreSQL's parameters that do."""
 
 
-@pytest.mark.parametrize("version", sorted({*PINNED, *SERVERS}))
+@pytest.mark.parametrize("version", sorted({*PINNED, *MYSQL_VERSIONS}))
 def test_mysql_defaults_that_concern_data_are_pinned(version: str, tmp_path: Path) -> None:
-    given = options(
+    given = build_server_options(
         {}, identifier="a", version=version, reader=False, name="a", tls=(tmp_path, tmp_path), data=tmp_path
     )
     named = {name.replace("-", "_"): value for name, value in given.items()}
-    assert (SERVERS[version], {name: named[name] for name in named.keys() - HARMLESS.split()}) == PINNED[
-        version
-    ]
+    assert (
+        MYSQL_VERSIONS[version],
+        {name: named[name] for name in named.keys() - HARMLESS.split()},
+    ) == PINNED[version]
 
 
 def test_postgresql_defaults_that_concern_data_are_pinned() -> None:

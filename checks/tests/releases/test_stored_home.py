@@ -12,8 +12,8 @@ import pytest
 
 from aurora_lab.emulator.client.launchers import AWS_CLI_PLUGIN, lead_aws_cli
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY
-from aurora_lab.emulator.runtime.binaries import VARIABLE
-from aurora_lab.emulator.runtime.versions import binaries_of
+from aurora_lab.emulator.runtime.binaries import BIN_VARIABLE
+from aurora_lab.emulator.runtime.versions import ensure_binaries
 from support.local_region import LocalRegion, eventually
 from support.released import RELEASES, home_marks, opened
 from support.running import ran
@@ -35,7 +35,7 @@ def region(request: pytest.FixtureRequest) -> Iterator[LocalRegion]:
     release, default = request.param if isinstance(request.param, tuple) else (request.param, None)
     with pytest.MonkeyPatch.context() as patch:
         if default is not None:
-            patch.setenv(VARIABLE, str(_by_itself(default)))
+            patch.setenv(BIN_VARIABLE, str(_by_itself(default)))
         with opened(release) as found:
             endpoint = found.describe("full")["Endpoint"]
             eventually(lambda: not found.refusal(endpoint), "its cluster has started, too", 60.0)
@@ -44,7 +44,7 @@ def region(request: pytest.FixtureRequest) -> Iterator[LocalRegion]:
 
 def _by_itself(version: str) -> Path:
     """The programs of a version, as a user would name them. Skipped where they lack libraries of the system's."""
-    found = binaries_of(version)
+    found = ensure_binaries(version)
     command, bare = [found.path("postgres"), "--version"], {"PATH": "/usr/bin:/bin"}
     said = ran(command, env=bare, timeout=20)
     if said.returncode:

@@ -24,7 +24,7 @@ def template() -> Iterator[Path]:
         root = Path(folder) / "made"
         data = root / "data"
         runtime.make_folder(root)
-        runtime.tool(root, "initdb", "-D", str(data), *INITDB)
+        runtime.run_tool(root, "initdb", "-D", str(data), *INITDB)
         runtime.write(data / "pg_hba.conf", TRUST)
         configuration = data / "postgresql.conf"
         runtime.write(configuration, configuration.read_text() + CONFIGURATION)
@@ -64,7 +64,7 @@ def make_lab(runtime: Runtime, folder: Path, template: Path) -> Iterator[Lab]:
     root = folder / "cluster"
     runtime.make_folder(root)
     yield Lab(runtime, root, template)
-    for server in runtime.strays(root, ()):
+    for server in runtime.find_orphans(root, ()):
         server.kill()
     runtime.remove_tree(root)
 

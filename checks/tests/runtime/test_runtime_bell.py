@@ -8,16 +8,16 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.emulator.runtime import bell
-from aurora_lab.emulator.runtime.bell import Bell
+from aurora_lab.emulator.runtime import folder_watcher
+from aurora_lab.emulator.runtime.folder_watcher import FolderWatcher
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux has inotify")
 def test_a_wait_ends_with_a_new_file_not_with_time(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(bell, "sleep", lambda _seconds: pytest.fail("it looks each second"))
-    found = Bell()
-    found.listen_to(tmp_path / "just removed")
-    found.listen_to(tmp_path)
+    monkeypatch.setattr(folder_watcher, "sleep", lambda _seconds: pytest.fail("it looks each second"))
+    found = FolderWatcher()
+    found.add_folder(tmp_path / "just removed")
+    found.add_folder(tmp_path)
     found.wait()
     with ThreadPoolExecutor(1) as threads:
         waiting = threads.submit(found.wait)
@@ -31,8 +31,8 @@ def test_a_folder_that_cannot_be_listened_to_is_looked_at(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     slept: list[float] = []
-    monkeypatch.setattr(bell, "sleep", slept.append)
-    found = Bell()
-    found.listen_to(tmp_path / ("too long" * 100))
+    monkeypatch.setattr(folder_watcher, "sleep", slept.append)
+    found = FolderWatcher()
+    found.add_folder(tmp_path / ("too long" * 100))
     found.wait()
-    assert slept == [bell.LOOK_SECONDS]
+    assert slept == [folder_watcher.POLL_SECONDS]

@@ -16,12 +16,14 @@ from threading import Thread
 
 import pytest
 
-from aurora_lab.emulator.runtime import building, conda_forge, postgis
+from aurora_lab.emulator.runtime import conda_forge, installer, package_cache, postgis
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 
 GLIBC = (2, 17)
 """As CentOS 7 has it; every system that is kept has a later one."""
 _NEEDS = re.compile(rb"\0GLIBC_(\d+)\.(\d+)(?=[.\d]*\0)")
+
+Installs = list[str]
 
 
 def newest_glibc(file: Path) -> tuple[int, int]:
@@ -34,8 +36,8 @@ def newest_glibc(file: Path) -> tuple[int, int]:
 @pytest.fixture
 def place(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Path:
     """A machine on which nothing was fetched yet."""
-    monkeypatch.setattr(building, "own_folder", lambda: tmp_path)
-    monkeypatch.setattr(building, "SHARED", tmp_path)
+    monkeypatch.setattr(package_cache, "cache_folder", lambda: tmp_path)
+    monkeypatch.setattr(package_cache, "SHARED_CACHE", tmp_path)
     return tmp_path / "packages"
 
 
@@ -48,22 +50,22 @@ def extensions(tree: Path) -> set[str]:
     return {control.stem for control in tree.rglob("extension/*.control")}
 
 
-@pytest.mark.skipif(building.SOURCES["17.11"][0] == (), reason="a Mac has no glibc")
+@pytest.mark.skipif(package_cache.POSTGRES_SOURCES["17.11"][0] == (), reason="a Mac has no glibc")
 def test_it_runs_on_systems_with_an_old_c_library() -> None:
-    tree = building.build("17.10")
+    tree = package_cache.ensure_postgres("17.10")
     needs = {str(path.relative_to(tree)): newest_glibc(path) for path in tree.rglob("*") if path.is_file()}
     assert needs["bin/postgres"] > (2, 0)
     assert {name: found for name, found in needs.items() if found > GLIBC} == {}
 
 
 def test_learners_get_no_other_programs_in_their_path() -> None:
-    programs = {path.name for path in (building.build("17.10") / "bin").iterdir()}
+    programs = {path.name for path in (package_cache.ensure_postgres("17.10") / "bin").iterdir()}
     assert {"psql", "pgbench", "pg_upgrade"} <= programs
     assert not {"openssl", "clear", "xmllint", "zstd"} & programs
 
 
 def test_a_copy_of_the_folder_is_complete(tmp_path: Path) -> None:
-    tree = building.build("17.10")
+    tree = package_cache.ensure_postgres("17.10")
     shutil.copytree(tree, tmp_path / "copy", symlinks=True)
     command = [tmp_path / "copy/bin/pg_config", "--sharedir", "--configure"]
     share, options = subprocess.run(command, capture_output=True, text=True, check=True).stdout.splitlines()
@@ -76,8 +78,8 @@ def test_a_copy_of_the_folder_is_complete(tmp_path: Path) -> None:
 @pytest.mark.ci("PostgreSQL 17.11, which conda-forge doesn't have", unless="aurora_lab/emulator/runtime/")
 @pytest.mark.usefixtures("place")
 def test_a_version_of_pypi_has_the_libraries_and_extensions_of_conda_forge() -> None:
-    tree = building.build("17.11")
-    assert "(PostgreSQL) 17.11" in building._says(tree)
+    tree = package_cache.ensure_postgres("17.11")
+    assert "(PostgreSQL) 17.11" in package_cache._version_output(tree)
     assert {"vector", "uuid-ossp"} <= extensions(tree)
     assert (tree / "lib/libxml2.so.2").is_file()
 
@@ -85,11 +87,11 @@ def test_a_version_of_pypi_has_the_libraries_and_extensions_of_conda_forge() -> 
 @pytest.mark.ci("PostgreSQL without conda-forge", unless="aurora_lab/emulator/runtime/")
 def test_pypi_stands_in_for_conda_forge(monkeypatch: pytest.MonkeyPatch, place: Path) -> None:
     monkeypatch.setenv("CONDA_CHANNEL_ALIAS", "http://127.0.0.1:9/")
-    tree = building.build("18.6")
-    assert "(PostgreSQL) 18.6" in building._says(tree)
+    tree = package_cache.ensure_postgres("18.6")
+    assert "(PostgreSQL) 18.6" in package_cache._version_output(tree)
     assert not {"vector", "uuid-ossp"} & extensions(tree)
     with pytest.raises(RuntimeUnavailableError, match=r"127\.0\.0\.1:9.*Connection refused"):
-        building.build("17.10")
+        package_cache.ensure_postgres("17.10")
     assert made(place) == [tree.name]
 
 
@@ -98,7 +100,7 @@ def test_the_proxy_of_pixis_configuration_is_asked(monkeypatch: pytest.MonkeyPat
     for name in ("http_proxy", "https_proxy", "all_proxy", "no_proxy"):
         monkeypatch.delenv(name, raising=False)
         monkeypatch.delenv(name.upper(), raising=False)
-    building.fetch(building.INSTALLER, tmp_path / "library")
+    installer.download_package(package_cache.RATTLER_PACKAGE, tmp_path / "library")
     asked = []
 
     class Proxy(BaseHTTPRequestHandler):
@@ -121,7 +123,9 @@ def test_the_proxy_of_pixis_configuration_is_asked(monkeypatch: pytest.MonkeyPat
         monkeypatch.setenv("CONDA_CHANNEL_ALIAS", "http://conda.invalid/")
         folders = [str(tmp_path / name) for name in ("library", "cache", "tree", "tree")]
         with pytest.raises(RuntimeUnavailableError):
-            building.run([sys.executable, "-I", conda_forge.__file__, *folders, "tzdata"], "tzdata", tmp_path)
+            installer.run_installer(
+                [sys.executable, "-I", conda_forge.__file__, *folders, "tzdata"], "tzdata", tmp_path
+            )
         proxy.shutdown()
     assert asked
     assert all(address.startswith("http://conda.invalid/conda-forge/") for address in asked)
@@ -137,15 +141,12 @@ def test_the_proxy_of_pixis_configuration_is_asked(monkeypatch: pytest.MonkeyPat
 def test_one_that_cannot_be_fetched_says_why(
     monkeypatch: pytest.MonkeyPatch, place: Path, client: list[str], said: str
 ) -> None:
-    monkeypatch.setattr(building, "_installer", lambda: client)
+    monkeypatch.setattr(installer, "_installer_command", lambda: client)
     with pytest.raises(RuntimeUnavailableError, match="needs the network once") as caught:
-        building.build("18.6")
+        package_cache.ensure_postgres("18.6")
     assert said in str(caught.value)
     assert len(str(caught.value)) < 1000
     assert made(place) == []
-
-
-Installs = list[str]
 
 
 @pytest.fixture
@@ -157,7 +158,7 @@ def installs(monkeypatch: pytest.MonkeyPatch) -> Installs:
         asked.append(wanted[0])
         pretend(making / "tree", wanted[0].split()[1].removesuffix(".*"))
 
-    monkeypatch.setattr(building, "install", install)
+    monkeypatch.setattr(package_cache, "install_conda_packages", install)
     return asked
 
 
@@ -170,16 +171,16 @@ def pretend(tree: Path, version: str) -> None:
 @pytest.mark.usefixtures("place")
 def test_two_at_once_make_one(installs: Installs) -> None:
     with ThreadPoolExecutor(2) as both:
-        first, second = both.map(building.build, ["17.10", "17.10"])
-    assert first == second == building.built("17.10")
+        first, second = both.map(package_cache.ensure_postgres, ["17.10", "17.10"])
+    assert first == second == package_cache.find_cached_postgres("17.10")
     assert installs == ["postgresql 17.10.*"]
 
 
 @pytest.mark.usefixtures("installs")
 def test_the_rest_of_one_that_was_killed_is_removed(place: Path) -> None:
-    rest = place / f".{building._place(place.parent, '17.10').name}.new-0123"
+    rest = place / f".{package_cache._postgres_path(place.parent, '17.10').name}.new-0123"
     rest.mkdir(parents=True)
-    tree = building.build("17.10")
+    tree = package_cache.ensure_postgres("17.10")
     assert made(place) == [tree.name]
 
 
@@ -194,11 +195,11 @@ def test_that_of_an_earlier_release_serves_until_the_present_one_is_here(
         raise RuntimeUnavailableError("no route to host")
 
     with monkeypatch.context() as patch:
-        patch.setattr(building, "install", out_of_reach)
-        assert building.build("17.10") == building.build("17.10") == earlier
+        patch.setattr(package_cache, "install_conda_packages", out_of_reach)
+        assert package_cache.ensure_postgres("17.10") == package_cache.ensure_postgres("17.10") == earlier
     assert installs == ["in vain"]
-    (place / building._MISSED).unlink()
-    assert building.build("17.10") not in (earlier, None)
+    (place / package_cache._FAILURE_MARKER).unlink()
+    assert package_cache.ensure_postgres("17.10") not in (earlier, None)
 
 
 @pytest.mark.usefixtures("place")
@@ -210,8 +211,8 @@ def test_two_versions_share_their_libraries(monkeypatch: pytest.MonkeyPatch) -> 
         (making / "tree/lib/libicudata.so").write_text("the same")
         (making / "tree/lib/libpq.so").write_text(version)
 
-    monkeypatch.setattr(building, "install", install)
-    first, second = (building.build(version) / "lib" for version in ("17.10", "18.6"))
+    monkeypatch.setattr(package_cache, "install_conda_packages", install)
+    first, second = (package_cache.ensure_postgres(version) / "lib" for version in ("17.10", "18.6"))
     assert (first / "libicudata.so").samefile(second / "libicudata.so")
     assert [(lib / "libpq.so").read_text() for lib in (first, second)] == ["17.10", "18.6"]
     assert len(list(second.iterdir())) == 2
@@ -222,21 +223,21 @@ def test_one_that_does_not_run_here_says_why(monkeypatch: pytest.MonkeyPatch, pl
         pretend(making / "tree", "17.10")
         (making / "tree/bin/postgres").write_text("#!/bin/sh\necho 'libxml2.so.2: not found' >&2; exit 127\n")
 
-    monkeypatch.setattr(building, "install", install)
+    monkeypatch.setattr(package_cache, "install_conda_packages", install)
     with pytest.raises(RuntimeUnavailableError, match=r"tried: libxml2\.so\.2: not found$"):
-        building.build("17.10")
+        package_cache.ensure_postgres("17.10")
     assert made(place) == []
 
 
 @pytest.mark.usefixtures("installs")
 def test_a_folder_that_was_moved_gets_it_anew(monkeypatch: pytest.MonkeyPatch, place: Path) -> None:
     """PostgreSQL would look for its time zones in the old place."""
-    building.build("17.10")
+    package_cache.ensure_postgres("17.10")
     moved = place.parent.with_name("moved")
     place.parent.rename(moved)
-    monkeypatch.setattr(building, "own_folder", lambda: moved)
-    assert building.built("17.10") is None
-    assert building.build("17.10").parent == moved / "packages"
+    monkeypatch.setattr(package_cache, "cache_folder", lambda: moved)
+    assert package_cache.find_cached_postgres("17.10") is None
+    assert package_cache.ensure_postgres("17.10").parent == moved / "packages"
 
 
 @pytest.mark.parametrize(
@@ -253,10 +254,10 @@ def test_the_installer_that_made_the_environment_is_asked(
     monkeypatch: pytest.MonkeyPatch, made_by: str, here: tuple[str, ...], found: str
 ) -> None:
     monkeypatch.delenv("UV", raising=False)
-    monkeypatch.setattr(building, "_made_by", lambda: made_by)
-    monkeypatch.setattr(building.shutil, "which", lambda name: name if name in here else None)
-    monkeypatch.setattr(building.importlib.util, "find_spec", lambda name: name if name in here else None)
-    assert building._installer()[:-1][-1] == {"uv": "uv", "pip": "-m"}[found]
+    monkeypatch.setattr(installer, "_recorded_installer", lambda: made_by)
+    monkeypatch.setattr(shutil, "which", lambda name: name if name in here else None)
+    monkeypatch.setattr("importlib.util.find_spec", lambda name: name if name in here else None)
+    assert installer._installer_command()[:-1][-1] == {"uv": "uv", "pip": "-m"}[found]
 
 
 def test_neither_settings_about_environments_nor_its_own_python_stop_pip(
@@ -275,8 +276,8 @@ def test_neither_settings_about_environments_nor_its_own_python_stop_pip(
     for name in ("PIP_USER", "PIP_REQUIRE_VIRTUALENV", "PIP_NO_INDEX"):
         monkeypatch.setenv(name, "1")
     monkeypatch.setenv("PIP_FIND_LINKS", str(tmp_path))
-    monkeypatch.setattr(building, "_installer", lambda: [pip])
-    building.fetch("server==1.0", tmp_path / "library")
+    monkeypatch.setattr(installer, "_installer_command", lambda: [pip])
+    installer.download_package("server==1.0", tmp_path / "library")
     assert (tmp_path / "library/server/bin/postgres").is_file()
 
 
@@ -289,17 +290,20 @@ def test_somebody_with_a_home_of_others_has_a_folder(monkeypatch: pytest.MonkeyP
     monkeypatch.setenv("HOME", str(closed))
     monkeypatch.delenv("XDG_CACHE_HOME", raising=False)
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
-    own = building.own_folder()
+    own = package_cache.cache_folder()
     assert own.parent == tmp_path
-    assert building.built("17.10") in (None, *building.SHARED.glob("packages/*"))
+    assert package_cache.find_cached_postgres("17.10") in (
+        None,
+        *package_cache.SHARED_CACHE.glob("packages/*"),
+    )
     own.chmod(0o777)
     with pytest.raises(RuntimeUnavailableError, match="XDG_CACHE_HOME"):
-        building.own_folder()
+        package_cache.cache_folder()
 
 
 @pytest.mark.parametrize(
     "fetch",
-    [lambda: building.build("18.6"), lambda: postgis.provide(18)],
+    [lambda: package_cache.ensure_postgres("18.6"), lambda: postgis.ensure_postgis(18)],
     ids=["PostgreSQL", "PostGIS"],
 )
 @pytest.mark.usefixtures("place")

@@ -18,8 +18,8 @@ import pytest
 import docker
 from aurora_lab.emulator.runtime import processes
 from aurora_lab.emulator.runtime.base import ServerSpec, ServerStartError
-from aurora_lab.emulator.runtime.containers import ContainerServer
-from aurora_lab.emulator.runtime.ports import free_server_port
+from aurora_lab.emulator.runtime.container_server import ContainerServer
+from aurora_lab.emulator.runtime.ports import find_free_port
 from support.lab_servers import INITDB, LEARNERS, Lab, Standing, ask, connect
 from support.local_region import eventually
 from support.running import ran
@@ -30,12 +30,12 @@ FIND_AND_STOP = """
 import json, sys
 from pathlib import Path
 from aurora_lab.emulator.runtime.base import ServerSpec
-from aurora_lab.emulator.runtime.select import choose
+from aurora_lab.emulator.runtime.select import select_runtime
 
 name, home, spec = sys.argv[1], Path(sys.argv[2]), json.loads(sys.argv[3])
-runtime, _ = choose(name, home)
+runtime, _ = select_runtime(name, home)
 server = runtime.find(ServerSpec(spec["name"], Path(spec["root"]), Path(spec["data"]), 1))
-print(json.dumps([server.running(), *server.address]), flush=True)
+print(json.dumps([server.is_running(), *server.address]), flush=True)
 sys.stdin.readline()
 server.stop()
 runtime.close()
@@ -44,10 +44,10 @@ runtime.close()
 
 def test_a_server_that_initdb_made_answers_and_names_itself(lab: Lab) -> None:
     spec = lab.spec("new")
-    lab.runtime.tool(lab.root, "initdb", "-D", str(spec.data), *INITDB)
+    lab.runtime.run_tool(lab.root, "initdb", "-D", str(spec.data), *INITDB)
     lab.runtime.write(spec.data / "pg_hba.conf", "host all all all trust\n")
     server = lab.runtime.start(spec)
-    assert server.running()
+    assert server.is_running()
     assert server.address == ("127.0.0.1", spec.port)
     assert ask(server, "SHOW data_directory") == str(spec.data)
     assert ask(server, "SHOW cluster_name") == spec.name
@@ -68,7 +68,7 @@ def test_another_process_finds_a_server_and_ends_it(lab: Lab) -> None:
         other.stdin.close()
         assert other.wait(30) == 0
     assert server.wait(10)
-    assert not server.running()
+    assert not server.is_running()
     assert lab.runtime.find(spec) is None
 
 
@@ -76,7 +76,7 @@ def test_starting_a_running_server_takes_it_as_it_is(lab: Lab) -> None:
     spec = lab.primary()
     first = lab.runtime.start(spec)
     with connect(first) as connection:
-        second = lab.runtime.start(ServerSpec(spec.name, spec.root, spec.data, free_server_port()))
+        second = lab.runtime.start(ServerSpec(spec.name, spec.root, spec.data, find_free_port()))
         assert second.address == first.address
         assert connection.execute("SELECT 1").fetchone() == (1,)
 
@@ -86,11 +86,11 @@ def test_stop_modes(lab: Lab) -> None:
     for mode, recovers in (("smart", False), ("fast", False), ("immediate", True)):
         server = lab.runtime.start(spec)
         server.stop(mode)
-        assert not server.running(), mode
+        assert not server.is_running(), mode
         assert server.wait(0)
-        spec.log.unlink()
+        spec.log_file.unlink()
         lab.runtime.start(spec).stop()
-        assert ("automatic recovery in progress" in spec.log.read_text()) is recovers, mode
+        assert ("automatic recovery in progress" in spec.log_file.read_text()) is recovers, mode
 
 
 def test_an_unknown_stop_mode_is_refused_and_stops_nothing(standing: Standing) -> None:
@@ -105,7 +105,7 @@ def test_stop_kills_what_does_not_stop_in_time(lab: Lab) -> None:
         began = time.monotonic()
         server.stop("smart", seconds=0.3)
         assert 0.3 <= time.monotonic() - began < 15
-    assert not server.running()
+    assert not server.is_running()
 
 
 @pytest.mark.parametrize("frozen", [False, True], ids=["running", "frozen"])
@@ -114,16 +114,16 @@ def test_kill_leaves_no_process_and_loses_no_commit(lab: Lab, frozen: bool) -> N
     others = zombies()  # of other tests' processes
     server = lab.runtime.start(spec)
     ask(server, "CREATE TABLE kept AS SELECT 42 AS answer")
-    segment = processes.read_pid_file(spec.data).segment
+    segment = processes.read_pid_file(spec.data).shmem_id
     if lab.runtime.name == "embedded":
         assert segment in shared_memory()
     if frozen:
         server.freeze()
         server.freeze()  # twice does no harm
     server.kill()
-    assert not server.running()
+    assert not server.is_running()
     assert lab.runtime.find(spec) is None
-    assert list(processes.main_processes(spec.data)) == []
+    assert list(processes.find_postmasters(spec.data)) == []
     if lab.runtime.name == "embedded":
         eventually(lambda: set(zombies()) <= set(others), "it has been reaped", 5)
         assert segment not in shared_memory()
@@ -137,14 +137,14 @@ def test_stopping_a_frozen_server_ends_it_at_once(lab: Lab) -> None:
     began = time.monotonic()
     server.stop(seconds=60)
     assert time.monotonic() - began < 20
-    assert not server.running()
+    assert not server.is_running()
 
 
 def test_a_frozen_server_hangs_and_a_thawed_one_goes_on(lab: Lab) -> None:
     server = lab.runtime.start(lab.primary())
     with connect(server) as connection:
         server.freeze()
-        assert server.running()
+        assert server.is_running()
         answers: list[object] = []
         query = threading.Thread(target=lambda: answers.append(connection.execute("SELECT 7").fetchone()))
         query.start()
@@ -167,18 +167,18 @@ def test_wait_returns_when_the_server_ends_and_not_before(lab: Lab) -> None:
     server.kill()
     waiter.join(20)
     assert ended == [True]
-    assert server.memory() == 0
+    assert server.memory_bytes() == 0
 
 
 def test_a_server_whose_main_process_somebody_killed_can_start_again(lab: Lab) -> None:
     spec = lab.primary()
     server = lab.runtime.start(spec)
-    mains = [main for main, _ in processes.main_processes(spec.data)]
+    mains = [main for main, _ in processes.find_postmasters(spec.data)]
     if not mains:
         pytest.skip("the engine's processes are not in sight from here")
     mains[0].kill()
     assert server.wait(20)
-    assert not server.running()
+    assert not server.is_running()
     assert ask(lab.runtime.start(spec), "SELECT 1") == 1
 
 
@@ -187,14 +187,14 @@ def test_strays_are_the_servers_that_nobody_knows(lab: Lab, server_folder: Path)
     stray = lab.runtime.start(lab.primary("stray"))
     other = server_folder / "other"
     lab.runtime.make_folder(other)
-    assert lab.runtime.strays(other, ()) == []
-    (found,) = lab.runtime.strays(lab.root, {known.spec.name})
+    assert lab.runtime.find_orphans(other, ()) == []
+    (found,) = lab.runtime.find_orphans(lab.root, {known.spec.name})
     assert found.spec.name == stray.spec.name
     assert found.spec.data == stray.spec.data
     assert found.address == stray.address
     found.kill()
-    assert not stray.running()
-    assert known.running()
+    assert not stray.is_running()
+    assert known.is_running()
 
 
 def test_a_taken_port_is_named(lab: Lab) -> None:
@@ -214,10 +214,10 @@ def test_a_broken_configuration_is_told_from_the_log(lab: Lab) -> None:
     spec = lab.primary()
     lab.runtime.write(spec.data / "postgresql.conf", "work_mem = plenty\n")
     with pytest.raises(
-        ServerStartError, match=r"ended as it started.*invalid value for parameter .work_mem."
+        ServerStartError, match=r"exited during startup.*invalid value for parameter .work_mem."
     ) as failed:
         lab.runtime.start(spec)
-    assert str(spec.log) in str(failed.value)
+    assert str(spec.log_file) in str(failed.value)
     assert "\n" not in str(failed.value)
 
 
@@ -230,14 +230,14 @@ def test_settings_of_the_spec_are_on_the_command_line(lab: Lab) -> None:
 
 
 def test_memory_is_that_of_all_the_processes(standing: Standing) -> None:
-    idle = standing.server.memory()
+    idle = standing.server.memory_bytes()
     assert 3_000_000 < idle < 300_000_000
     with connect(standing.server) as session:
         session.execute("SET work_mem = '100MB'")
         session.execute(
             "DECLARE big CURSOR WITH HOLD FOR SELECT repeat('x', 1000) FROM generate_series(1, 40000)"
         )
-        assert standing.server.memory() > idle + 20_000_000
+        assert standing.server.memory_bytes() > idle + 20_000_000
 
 
 def test_cpu_is_that_of_all_the_processes_also_of_those_that_have_ended(standing: Standing) -> None:
@@ -252,7 +252,7 @@ def test_cpu_is_that_of_all_the_processes_also_of_those_that_have_ended(standing
 
 def test_a_container_can_be_limited_and_a_process_cannot(lab: Lab) -> None:
     server = lab.runtime.start(lab.primary())
-    limited = server.limit(0.5, 1 << 30)
+    limited = server.set_resource_limits(0.5, 1 << 30)
     assert limited == (lab.runtime.name == "containers")
     assert ask(server, "SELECT 1") == 1
     if isinstance(server, ContainerServer):
@@ -263,7 +263,9 @@ def test_a_container_can_be_limited_and_a_process_cannot(lab: Lab) -> None:
             engine.close()
         assert (host["CpuQuota"] / host["CpuPeriod"], host["Memory"]) == (0.5, 1 << 30)
     server.kill()
-    eventually(lambda: not server.limit(0.5, 1 << 30), "it has been put away and cannot be limited")
+    eventually(
+        lambda: not server.set_resource_limits(0.5, 1 << 30), "it has been put away and cannot be limited"
+    )
 
 
 def test_reload_reads_the_configuration_again(standing: Standing) -> None:

@@ -12,10 +12,10 @@ from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.runtime import environment
 from aurora_lab.emulator.runtime.environment import (
     Audience,
-    internal,
-    is_dropped,
-    isolated,
-    notebook_settings,
+    internal_environment,
+    is_variable_dropped,
+    isolated_environment,
+    notebook_variables,
 )
 
 HARMLESS = {
@@ -35,8 +35,8 @@ def test_every_variable_of_libpq_and_botocore_is_decided() -> None:
     names = {option.envvar.decode() for option in psycopg.pq.Conninfo.get_defaults() if option.envvar}
     for _, variables, _, _ in BOTOCORE_DEFAUT_SESSION_VARIABLES.values():
         names |= {variables} if isinstance(variables, str) else set(variables or ())
-    replaced = {*Home(Path("/home")).environment(NO_REGION), *STAY, *notebook_settings({})}
-    inherited = {name for name in names - replaced if not is_dropped(name, Audience.NOTEBOOK)}
+    replaced = {*Home(Path("/home")).environment(NO_REGION), *STAY, *notebook_variables({})}
+    inherited = {name for name in names - replaced if not is_variable_dropped(name, Audience.NOTEBOOK)}
     assert {name for name in inherited if not OF_FEATURES_THAT_ARE_OFF.fullmatch(name)} <= set(HARMLESS)
 
 
@@ -44,7 +44,9 @@ def test_internal_processes_get_no_client_settings() -> None:
     users = dict.fromkeys(
         ("AWS_PROFILE", "AWS_OF_NEXT_YEAR", "PGOPTIONS", "MYSQL_PWD", "PYTHONWARNINGS"), "x"
     )
-    result = internal({**users, "UV_INDEX": "mirror", "PYTHONPATH": ":src:/opt/lib", "https_proxy": "proxy"})
+    result = internal_environment(
+        {**users, "UV_INDEX": "mirror", "PYTHONPATH": ":src:/opt/lib", "https_proxy": "proxy"}
+    )
     assert not set(users) & set(result)
     assert (result["UV_INDEX"], result["PYTHONPATH"]) == ("mirror", "/opt/lib")
     assert result["NO_PROXY"] == "127.0.0.1,localhost"
@@ -53,13 +55,13 @@ def test_internal_processes_get_no_client_settings() -> None:
 def test_isolation_ends_with_its_block(monkeypatch) -> None:
     monkeypatch.setenv("AWS_PROFILE", "work")
     before = dict(os.environ)
-    with isolated():
+    with isolated_environment():
         assert "AWS_PROFILE" not in os.environ
     assert dict(os.environ) == before
 
 
 def test_libpq_skips_a_revocation_list_only_if_there_is_one(tmp_path: Path) -> None:
-    assert "PGSSLCRL" not in notebook_settings({"HOME": str(tmp_path)})
+    assert "PGSSLCRL" not in notebook_variables({"HOME": str(tmp_path)})
     (tmp_path / ".postgresql").mkdir()
     (tmp_path / ".postgresql" / "root.crl").touch()
-    assert notebook_settings({"HOME": str(tmp_path)})["PGSSLCRL"] == environment.MISSING_FILE
+    assert notebook_variables({"HOME": str(tmp_path)})["PGSSLCRL"] == environment.MISSING_FILE

@@ -25,9 +25,9 @@ def test_a_server_that_was_half_killed_can_be_found_and_killed(
     embedded_runtime.make_folder(root)
     spec = Lab(embedded_runtime, root, template).primary()
     embedded_runtime.start(spec)
-    main = processes.main_process(spec.data.resolve())
+    main = processes.find_postmaster(spec.data.resolve())
     assert main is not None
-    family = processes.family(main)
+    family = processes.process_tree(main)
     send, killed = psutil.Process.send_signal, []
 
     def send_one(process: psutil.Process, number: int) -> None:
@@ -40,11 +40,11 @@ def test_a_server_that_was_half_killed_can_be_found_and_killed(
     with monkeypatch.context() as patch:
         patch.setattr(psutil.Process, "send_signal", send_one)
         with pytest.raises(KeyboardInterrupt):
-            processes.kill(main, spec.data.resolve())
+            processes.kill_server(main, spec.data.resolve())
     # Frozen orphans would keep their clients waiting, and nobody would know of them.
-    (found,) = embedded_runtime.strays(root, ())
+    (found,) = embedded_runtime.find_orphans(root, ())
     found.kill()
-    assert not [process for process in family if processes.alive(process)]
+    assert not [process for process in family if processes.is_alive(process)]
     embedded_runtime.remove_tree(root)
 
 
@@ -52,7 +52,9 @@ def test_a_server_that_was_half_killed_can_be_found_and_killed(
 def stranger() -> Iterator[int]:
     """The id of a process of the servers' user that has nothing to do with PostgreSQL."""
     user = ServerUser.current()
-    with subprocess.Popen(user.command(["sleep", "60"]), **user.identity, start_new_session=True) as process:
+    with subprocess.Popen(
+        user.wrap_command(["sleep", "60"]), **user.popen_options, start_new_session=True
+    ) as process:
         yield process.pid
         process.kill()
 

@@ -41,15 +41,15 @@ def volume(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     if sys.platform != "linux":
         pytest.skip("only Linux copies in pieces")
     monkeypatch.setattr(files, "LARGE_FILE_BYTES", 400)
-    monkeypatch.setattr(files, "PIECE_BYTES", 100)
-    monkeypatch.setattr(files, "shares_blocks", lambda _: False)
+    monkeypatch.setattr(files, "CHUNK_BYTES", 100)
+    monkeypatch.setattr(files, "supports_reflinks", lambda _: False)
     (folder := tmp_path / "volume" / "base").mkdir(parents=True)
     (folder / "small").write_text("17")
     (folder / "link").symlink_to("large")
     (folder / "large").write_bytes(random.Random(1).randbytes(1050))
     (folder / "large").chmod(0o640)
     for path in (folder.parent, folder, folder / "large"):
-        ServerUser.current().own(path)
+        ServerUser.current().chown(path)
     return folder.parent
 
 

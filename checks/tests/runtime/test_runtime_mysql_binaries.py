@@ -12,9 +12,9 @@ from aurora_lab.emulator.controlplane.engines.mysql import AuroraMySql
 from aurora_lab.emulator.controlplane.engines.versions import Engines
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.mysql import binaries
-from aurora_lab.emulator.runtime.mysql.versions import DEFAULT, SERVERS
+from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, MYSQL_VERSIONS
 
-OLDER, *_ = SERVERS
+OLDER, *_ = MYSQL_VERSIONS
 NO_POSTGRESQL = cast(Engines, None)
 
 
@@ -28,7 +28,7 @@ def named(monkeypatch: pytest.MonkeyPatch, folder: Path, version: str) -> Path:
     """A system's MySQL: the server and its clients lie in two folders."""
     program(folder / "sbin/mysqld", f"/usr/sbin/mysqld  Ver {version} for Linux on x86_64")
     program(folder / "bin/mysql_tzinfo_to_sql", "")
-    monkeypatch.setenv(binaries.VARIABLE, str(folder / "sbin"))
+    monkeypatch.setenv(binaries.BIN_VARIABLE, str(folder / "sbin"))
     return folder
 
 
@@ -39,17 +39,17 @@ def fetched(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Path:
     tree.mkdir()
     program(tree / "bin/mysqld", "mysqld  Ver 8.4.2 for Linux on x86_64")
     program(tree / "bin/mysql_tzinfo_to_sql", "")
-    monkeypatch.setattr(binaries, "_fetched", lambda _: tree)
+    monkeypatch.setattr(binaries, "_ensure_downloaded", lambda _: tree)
     return tree
 
 
-@pytest.mark.parametrize(("version", "new"), [("8.0.46", OLDER), ("8.4.2", DEFAULT)])
+@pytest.mark.parametrize(("version", "new"), [("8.0.46", OLDER), ("8.4.2", DEFAULT_VERSION)])
 def test_new_clusters_have_the_version_of_the_named_folder(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, version: str, new: str
 ) -> None:
     folder = named(monkeypatch, tmp_path, version)
     assert AuroraMySql().installed(NO_POSTGRESQL, None) == new
-    found = binaries.binaries_of(new)
+    found = binaries.ensure_mysql_binaries(new)
     assert (found.version, found.path("mysqld")) == (version, folder / "sbin/mysqld")
     assert found.path("mysql_tzinfo_to_sql") == folder / "bin/mysql_tzinfo_to_sql"
 
@@ -58,7 +58,7 @@ def test_a_named_folder_with_an_older_mysql_is_passed_by(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, fetched: Path
 ) -> None:
     named(monkeypatch, tmp_path, "8.0.46")
-    assert binaries.binaries_of(DEFAULT).folder == fetched / "bin"
+    assert binaries.ensure_mysql_binaries(DEFAULT_VERSION).folder == fetched / "bin"
 
 
 def test_without_one_that_fits_the_error_names_the_folder(
@@ -68,12 +68,12 @@ def test_without_one_that_fits_the_error_names_the_folder(
         raise RuntimeUnavailableError("no route to host")
 
     named(monkeypatch, tmp_path, "8.0.46")
-    monkeypatch.setattr(binaries, "_fetched", out_of_reach)
-    monkeypatch.setattr(binaries, "_of_the_system", lambda: iter(()))
+    monkeypatch.setattr(binaries, "_ensure_downloaded", out_of_reach)
+    monkeypatch.setattr(binaries, "_system_folders", lambda: iter(()))
     with pytest.raises(
         RuntimeUnavailableError, match=r"needs MySQL 8\.4.*BIN has MySQL 8\.0\.46; no route to host"
     ):
-        binaries.binaries_of(DEFAULT)
+        binaries.ensure_mysql_binaries(DEFAULT_VERSION)
 
 
 def test_a_cluster_is_refused_if_the_named_folder_is_of_no_use(
@@ -81,18 +81,18 @@ def test_a_cluster_is_refused_if_the_named_folder_is_of_no_use(
 ) -> None:
     program(tmp_path / "mysqld", "mysqld  Ver 8.0.46 for Linux on x86_64")
     for folder, why in ((tmp_path / "nowhere", "No such file"), (tmp_path, "has no mysql_tzinfo_to_sql")):
-        monkeypatch.setenv(binaries.VARIABLE, str(folder))
-        with pytest.raises(AwsError, match=f"{why}.* Start the region with another {binaries.VARIABLE}"):
+        monkeypatch.setenv(binaries.BIN_VARIABLE, str(folder))
+        with pytest.raises(AwsError, match=f"{why}.* Start the region with another {binaries.BIN_VARIABLE}"):
             AuroraMySql().installed(NO_POSTGRESQL, None)
 
 
 def test_user_finds_what_root_has_fetched(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     """As in the learner's image, which can't fetch anything."""
-    monkeypatch.delenv(binaries.VARIABLE, raising=False)
-    monkeypatch.setattr(binaries.building, "own_folder", lambda: tmp_path / "own")
-    monkeypatch.setattr(binaries.building, "SHARED", tmp_path / "root")
+    monkeypatch.delenv(binaries.BIN_VARIABLE, raising=False)
+    monkeypatch.setattr(binaries.package_cache, "cache_folder", lambda: tmp_path / "own")
+    monkeypatch.setattr(binaries.package_cache, "SHARED_CACHE", tmp_path / "root")
     version = binaries.default_version()
-    assert binaries._place(version).is_relative_to(tmp_path / "own")
-    binaries._place_in(tmp_path / "root", version).mkdir(parents=True)
-    assert binaries.is_here(version)
-    assert binaries._place(version).is_relative_to(tmp_path / "root")
+    assert binaries._install_path(version).is_relative_to(tmp_path / "own")
+    binaries._install_path_in(tmp_path / "root", version).mkdir(parents=True)
+    assert binaries.is_installed(version)
+    assert binaries._install_path(version).is_relative_to(tmp_path / "root")

@@ -13,17 +13,17 @@ from pathlib import Path
 import psutil
 import pytest
 
-from aurora_lab.emulator.runtime import owned, processes
-from aurora_lab.emulator.runtime.processes import alive
+from aurora_lab.emulator.runtime import ownership, processes
+from aurora_lab.emulator.runtime.processes import is_alive
 from support.waiting import eventually
 
 MAKES = """
 import sys, tempfile
 from pathlib import Path
-from aurora_lab.emulator.runtime import owned
+from aurora_lab.emulator.runtime import ownership
 
-print(tempfile.mkdtemp(prefix=owned.prefix("grade")), flush=True)
-making = owned.unfinished(Path(tempfile.gettempdir(), "mysql-8.4"))
+print(tempfile.mkdtemp(prefix=ownership.temp_prefix("grade")), flush=True)
+making = ownership.staging_path(Path(tempfile.gettempdir(), "mysql-8.4"))
 making.mkdir()
 print(making, flush=True)
 sys.stdin.read()
@@ -62,31 +62,31 @@ def test_what_a_living_process_owns_stays(
     assert owner.stdout is not None
     made = {Path(owner.stdout.readline().strip()) for _ in range(2)}
     assert all(path.is_dir() for path in made)
-    assert set(owned.left([temporary, temporary / "missing"])) == set()
+    assert set(ownership.find_orphaned_paths([temporary, temporary / "missing"])) == set()
     owner.kill()
     # Also before anybody waits for it, as nobody does in a container without an init.
-    eventually(lambda: set(owned.left([temporary])) == made, "its folders are recognized")
+    eventually(lambda: set(ownership.find_orphaned_paths([temporary])) == made, "its folders are recognized")
 
 
 def test_a_later_process_with_the_same_id_is_not_the_owner(temporary: Path) -> None:
-    name = owned.prefix("grade")
+    name = ownership.temp_prefix("grade")
     (temporary / f"{name}0").mkdir()
-    namespace, pid, started = owned.processes.owner_mark().split(":")
+    namespace, pid, started = ownership.processes.current_owner_id().split(":")
     other = temporary / f"aurora-lab-grade-{namespace}_{pid}_{started}1-0"
     other.mkdir()
-    assert list(owned.left([temporary])) == [other]
+    assert list(ownership.find_orphaned_paths([temporary])) == [other]
 
 
 def test_a_folder_in_an_owned_one_has_a_short_name(monkeypatch: pytest.MonkeyPatch) -> None:
-    outer = tempfile.mkdtemp(prefix=owned.prefix("grade"))
+    outer = tempfile.mkdtemp(prefix=ownership.temp_prefix("grade"))
     monkeypatch.setattr(tempfile, "tempdir", outer)
-    assert owned.prefix("run") == "aurora-lab-run-"
-    assert owned.prefix("run", "/tmp") != "aurora-lab-run-"
+    assert ownership.temp_prefix("run") == "aurora-lab-run-"
+    assert ownership.temp_prefix("run", "/tmp") != "aurora-lab-run-"
 
 
 def test_only_the_lab_s_own_programs_end(begin: Callable[..., subprocess.Popen[str]]) -> None:
-    folder = Path(tempfile.mkdtemp(prefix=owned.prefix("drill")))
-    marked = {**os.environ, **owned.environment()}
+    folder = Path(tempfile.mkdtemp(prefix=ownership.temp_prefix("drill")))
+    marked = {**os.environ, **ownership.owner_environment()}
     ours = begin(WAITS, str(folder / "home"), env=marked)
     at_work = begin(WAITS, cwd=folder, env=marked)
     looks_into_it = begin(WAITS, str(folder / "region.log"), cwd=folder)
@@ -96,28 +96,28 @@ def test_only_the_lab_s_own_programs_end(begin: Callable[..., subprocess.Popen[s
     for each in everybody:
         assert each.stdout is not None
         each.stdout.readline()
-    owned.end_programs(folder)
-    assert [alive(psutil.Process(each.pid)) for each in everybody] == [False, False, True, True, True]
-    note = owned.note_group(group.pid)
-    owned.end_programs(note)
-    assert [alive(psutil.Process(each.pid)) for each in everybody] == [False, False, True, True, False]
+    ownership.terminate_owned_processes(folder)
+    assert [is_alive(psutil.Process(each.pid)) for each in everybody] == [False, False, True, True, True]
+    note = ownership.record_process_group(group.pid)
+    ownership.terminate_owned_processes(note)
+    assert [is_alive(psutil.Process(each.pid)) for each in everybody] == [False, False, True, True, False]
 
 
 def test_owner_stays_alive_when_the_clock_is_set_without_proc(monkeypatch: pytest.MonkeyPatch) -> None:
     """As on macOS, where psutil shifts `create_time` by the step."""
-    monkeypatch.setattr(processes, "_state", lambda _pid: ("", ""))
-    mark = processes.owner_mark()
+    monkeypatch.setattr(processes, "_read_state_and_start_time", lambda _pid: ("", ""))
+    mark = processes.current_owner_id()
     create_time = psutil.Process.create_time
     monkeypatch.setattr(psutil.Process, "create_time", lambda self: create_time(self) + 3600)
-    assert processes.owner_lives(mark)
-    assert not processes.owner_lives(f"{mark}1"), "an earlier process with the same id"
+    assert processes.is_owner_alive(mark)
+    assert not processes.is_owner_alive(f"{mark}1"), "an earlier process with the same id"
 
 
 def test_zombie_is_no_living_owner_without_proc(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(processes, "_state", lambda _pid: ("", ""))
+    monkeypatch.setattr(processes, "_read_state_and_start_time", lambda _pid: ("", ""))
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as child:
-        namespace = processes.owner_mark().partition(":")[0]
-        mark = f"{namespace}:{child.pid}:{processes._started(child.pid)}"
-        assert processes.owner_lives(mark)
+        namespace = processes.current_owner_id().partition(":")[0]
+        mark = f"{namespace}:{child.pid}:{processes._start_time(child.pid)}"
+        assert processes.is_owner_alive(mark)
         child.kill()
-        eventually(lambda: not processes.owner_lives(mark), "it has ended, and isn't reaped yet", 10)
+        eventually(lambda: not processes.is_owner_alive(mark), "it has ended, and isn't reaped yet", 10)

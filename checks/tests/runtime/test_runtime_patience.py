@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.emulator.runtime import patience
-from aurora_lab.emulator.runtime.patience import Patience, crowd, until, wait_until
+from aurora_lab.emulator.runtime import timeouts
+from aurora_lab.emulator.runtime.timeouts import StallTimeout, load_factor, wait_or_raise, wait_until
 from support.own_clock import Clock
 
 
@@ -20,7 +20,7 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
 def waited(clock: Clock, signs: Iterable[Hashable], seconds: float = 5) -> float:
     """How long a wait takes after its first look at the sign."""
     shown = iter(signs)
-    assert not wait_until(lambda: False, seconds, sign=lambda: next(shown, "end"))
+    assert not wait_until(lambda: False, seconds, progress=lambda: next(shown, "end"))
     return clock.now - 1
 
 
@@ -42,21 +42,21 @@ def test_a_second_of_a_busy_machine_counts_less(clock: Clock) -> None:
 
 
 def test_what_has_not_come_is_named(clock: Clock) -> None:
-    with pytest.raises(TimeoutError, match="nothing has moved for 60 s: the reader follows"):
-        until(lambda: False, "the reader follows")
+    with pytest.raises(TimeoutError, match="no progress for 60 s: the reader follows"):
+        wait_or_raise(lambda: False, "the reader follows")
     assert clock.now == 60
 
 
 def test_what_has_come_ends_the_wait(clock: Clock) -> None:
-    until(lambda: clock.now == 3, "three")
+    wait_or_raise(lambda: clock.now == 3, "three")
     assert clock.now == 3
 
 
 def test_patience_lasts_while_it_is_looked_at(clock: Clock) -> None:
-    left = Patience(2)
-    assert [left.ends(sign) for sign in "aab"] == [False] * 3
+    left = StallTimeout(2)
+    assert [left.expired(sign) for sign in "aab"] == [False] * 3
     clock.now += 2
-    assert left.ends("b")
+    assert left.expired("b")
 
 
 @pytest.mark.parametrize(
@@ -66,6 +66,6 @@ def test_the_crowd_is_counted_from_idle_to_hopeless(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, said: str, wanting: float
 ) -> None:
     (tmp_path / "loadavg").write_text(said)
-    monkeypatch.setattr(patience, "_RUNNING", tmp_path / "loadavg")
-    monkeypatch.setattr(patience, "_processors", lambda: 4)
-    assert crowd() == wanting
+    monkeypatch.setattr(timeouts, "_LOADAVG", tmp_path / "loadavg")
+    monkeypatch.setattr(timeouts, "_cpu_count", lambda: 4)
+    assert load_factor() == wanting

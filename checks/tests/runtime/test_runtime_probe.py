@@ -12,7 +12,7 @@ from contextlib import contextmanager
 import pytest
 
 from aurora_lab.emulator.runtime import probe
-from aurora_lab.emulator.runtime.ports import free_server_port
+from aurora_lab.emulator.runtime.ports import find_free_port
 
 
 @contextmanager
@@ -69,7 +69,7 @@ def refusal(state: str) -> bytes:
 )
 def test_the_first_answer_decides(answer: bytes, accepts: bool) -> None:
     with answering(lambda connection: connection.sendall(answer)) as port:
-        assert probe.accepts("127.0.0.1", port, 5.0) is accepts
+        assert probe.accepts_connections("127.0.0.1", port, 5.0) is accepts
 
 
 def test_an_answer_in_pieces_is_put_together() -> None:
@@ -79,17 +79,17 @@ def test_an_answer_in_pieces_is_put_together() -> None:
             connection.sendall(bytes([byte]))
 
     with answering(slowly) as port:
-        assert probe.accepts("127.0.0.1", port, 5.0)
+        assert probe.accepts_connections("127.0.0.1", port, 5.0)
 
 
 def test_a_server_that_says_nothing_is_given_up_in_time() -> None:
     done = threading.Event()
     with answering(lambda _: done.wait(10) and None) as port:
         began = time.monotonic()
-        assert not probe.accepts("127.0.0.1", port, 0.2)
+        assert not probe.accepts_connections("127.0.0.1", port, 0.2)
         assert time.monotonic() - began < 5
         done.set()
 
 
 def test_nobody_there_is_no() -> None:
-    assert not probe.accepts("127.0.0.1", free_server_port(), 1.0)
+    assert not probe.accepts_connections("127.0.0.1", find_free_port(), 1.0)

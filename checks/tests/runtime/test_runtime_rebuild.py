@@ -17,10 +17,10 @@ SOURCE_FILE = re.compile(rb"[\w./+-]*/[\w.+-]+\.[cho](?=\0)")
 
 
 def test_ten_libraries_are_checked_in() -> None:
-    assert len(rebuild.checked_in()) == 10
+    assert len(rebuild.checked_in_libraries()) == 10
 
 
-@pytest.mark.parametrize("library", rebuild.checked_in(), ids=lambda file: file.name)
+@pytest.mark.parametrize("library", rebuild.checked_in_libraries(), ids=lambda file: file.name)
 def test_library_contains_no_path_of_the_build_machine(library: Path) -> None:
     content = library.read_bytes()
     assert ABSOLUTE_PATH.findall(content) == []
@@ -32,13 +32,15 @@ def test_differences_names_changed_missing_and_surplus_libraries(tmp_path: Path)
     for file in (same, changed, surplus):
         file.write_bytes(b"stored")
     built = {same: b"stored", changed: b"Stored", missing: b"new"}
-    assert rebuild.differences(built, [same, changed, surplus]) == [changed, missing, surplus]
+    assert rebuild.find_outdated_libraries(built, [same, changed, surplus]) == [changed, missing, surplus]
 
 
 def test_check_fails_on_one_changed_byte_and_writes_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
-    stored = {file: file.read_bytes() for file in rebuild.checked_in()}
+    stored = {file: file.read_bytes() for file in rebuild.checked_in_libraries()}
     first = next(iter(stored))
-    monkeypatch.setattr(rebuild, "build_all", lambda _: {**stored, first: b"\0" + stored[first][1:]})
+    monkeypatch.setattr(
+        rebuild, "build_all_libraries", lambda _: {**stored, first: b"\0" + stored[first][1:]}
+    )
     result = CliRunner().invoke(rebuild.main, ["--check"])
     assert (result.exit_code, first.name in result.output) == (1, True)
     assert first.read_bytes() == stored[first]
@@ -59,5 +61,5 @@ def test_locale_archive_is_made_from_the_source_that_it_names(tmp_path: Path) ->
     made = {
         str(file.relative_to(tmp_path)): file.read_bytes() for file in tmp_path.rglob("*") if file.is_file()
     }
-    with tarfile.open(locales.PACKED) as packed:
+    with tarfile.open(locales.BUNDLED_LOCALE) as packed:
         assert made == {item.name: file.read() for item in packed if (file := packed.extractfile(item))}

@@ -22,10 +22,10 @@ pytestmark = pytest.mark.user
 SLOW_TOOL = """
 import sys
 from pathlib import Path
-from aurora_lab.emulator.runtime.select import choose
+from aurora_lab.emulator.runtime.select import select_runtime
 
-runtime, _ = choose(sys.argv[1], Path(sys.argv[2]))
-runtime.tool(Path(sys.argv[3]), *sys.argv[4:])
+runtime, _ = select_runtime(sys.argv[1], Path(sys.argv[2]))
+runtime.run_tool(Path(sys.argv[3]), *sys.argv[4:])
 """
 
 
@@ -64,7 +64,9 @@ def test_pg_rewind_recovers_a_killed_server_by_itself(lab: Lab) -> None:
     old.kill()
     host, port = new.peer_address
     source = f"host={host} port={port} user={USER} dbname=postgres"
-    lab.runtime.tool(lab.root, "pg_rewind", "-D", str(first.data), f"--source-server={source}", "--no-sync")
+    lab.runtime.run_tool(
+        lab.root, "pg_rewind", "-D", str(first.data), f"--source-server={source}", "--no-sync"
+    )
     lab.runtime.write(first.data / "postgresql.auto.conf", f"primary_conninfo = '{source}'\n")
     lab.runtime.write(first.data / "standby.signal", "")
     back = lab.runtime.start(first)
@@ -74,18 +76,18 @@ def test_pg_rewind_recovers_a_killed_server_by_itself(lab: Lab) -> None:
 
 def test_a_tool_that_fails_says_why(lab: Lab) -> None:
     with pytest.raises(ToolError, match=r"^pg_controldata failed: .*could not open file.*No such file"):
-        lab.runtime.tool(lab.root, "pg_controldata", str(lab.root / "missing"))
+        lab.runtime.run_tool(lab.root, "pg_controldata", str(lab.root / "missing"))
     with pytest.raises(ToolError, match="pg_nonsense"):
-        lab.runtime.tool(lab.root, "pg_nonsense")
+        lab.runtime.run_tool(lab.root, "pg_nonsense")
     with pytest.raises(ToolError, match=r"No such file or directory"):
-        lab.runtime.tool(lab.root / "missing", "psql", "--version")
+        lab.runtime.run_tool(lab.root / "missing", "psql", "--version")
 
 
 def test_a_tool_that_takes_too_long_is_ended(standing: Standing) -> None:
     root, (host, port) = standing.lab.root, standing.server.peer_address
     began = time.monotonic()
     with pytest.raises(ToolError, match=r"pg_receivewal did not end within 0\.5 s and was stopped"):
-        standing.lab.runtime.tool(
+        standing.lab.runtime.run_tool(
             root, *("pg_receivewal", "-h", host, "-p", str(port), "-U", USER, "-D", str(root)), seconds=0.5
         )
     assert time.monotonic() - began < 15
@@ -99,7 +101,7 @@ def test_a_tool_gets_the_environment_that_it_is_given_and_no_other(
     monkeypatch.setenv("PGUSER", "the-learner")
     host, port = standing.server.peer_address
     command = ("psql", "-XAt", "-h", host, "-p", str(port), "-c", "SELECT current_user", "postgres")
-    assert standing.lab.runtime.tool(standing.lab.root, *command, env={"PGUSER": USER}) == f"{USER}\n"
+    assert standing.lab.runtime.run_tool(standing.lab.root, *command, env={"PGUSER": USER}) == f"{USER}\n"
 
 
 def test_tools_that_a_dead_process_left_are_ended(lab: Lab) -> None:
@@ -110,12 +112,12 @@ def test_tools_that_a_dead_process_left_are_ended(lab: Lab) -> None:
     with subprocess.Popen(call, start_new_session=True) as other:
         streaming = "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'"
         eventually(lambda: ask(primary, streaming) == 1, "the tool at work", 30)
-        assert lab.runtime.strays(lab.root, {primary.spec.name}) == []
+        assert lab.runtime.find_orphans(lab.root, {primary.spec.name}) == []
         assert ask(primary, streaming) == 1, "the tool of a living process was ended"
         os.kill(other.pid, signal.SIGKILL)
         other.wait(10)
         assert ask(primary, streaming) == 1, "the tool died with its process: this test shows nothing"
-        lab.runtime.strays(lab.root, {primary.spec.name})
+        lab.runtime.find_orphans(lab.root, {primary.spec.name})
         eventually(lambda: ask(primary, streaming) == 0, "the tool gone", 10)
 
 
@@ -156,7 +158,7 @@ def test_a_copy_without_gnu_cp_has_the_same_owners_and_modes(
     inner = lab.root / "data" / "global"
     lab.runtime.make_folder(inner)
     lab.runtime.write(inner / "pg_control", "state")
-    monkeypatch.setattr(ServerFiles, "_copy_by_tool", lambda *_: False)
+    monkeypatch.setattr(ServerFiles, "_copy_with_cp", lambda *_: False)
     lab.runtime.copy_tree(lab.root / "data", lab.root / "copy")
     for path in (lab.root / "data", *(lab.root / "data").rglob("*")):
         copied = (lab.root / "copy" / path.relative_to(lab.root / "data")).stat()
@@ -173,6 +175,8 @@ def test_a_folder_that_was_removed_and_made_anew_is_seen_by_tools(lab: Lab) -> N
     again = lab.root.parent / "again"
     for _ in range(2):
         lab.runtime.make_folder(again)
-        lab.runtime.tool(again, "initdb", "-D", str(again / "data"), "-U", USER, "--no-locale", "--no-sync")
+        lab.runtime.run_tool(
+            again, "initdb", "-D", str(again / "data"), "-U", USER, "--no-locale", "--no-sync"
+        )
         assert (again / "data" / "PG_VERSION").is_file()
         lab.runtime.remove_tree(again)

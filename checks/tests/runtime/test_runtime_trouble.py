@@ -17,12 +17,13 @@ from testcontainers.core.config import testcontainers_config
 from testcontainers.core.container import DockerContainer
 
 import docker
-from aurora_lab.emulator.runtime import engine, image, processes
+from aurora_lab.emulator.runtime import container_engine, image, processes
 from aurora_lab.emulator.runtime import select as selection
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerSpec, ServerStartError, ToolError
-from aurora_lab.emulator.runtime.containers import ContainerRuntime, ContainerServer
+from aurora_lab.emulator.runtime.container_server import ContainerServer
+from aurora_lab.emulator.runtime.containers import ContainerRuntime
 from aurora_lab.emulator.runtime.embedded import EmbeddedRuntime
-from aurora_lab.emulator.runtime.select import choose
+from aurora_lab.emulator.runtime.select import select_runtime
 from support.lab_servers import USER, Lab, ask
 from support.server_place import fill, small_disk
 
@@ -49,7 +50,7 @@ class _Passing(socketserver.BaseRequestHandler):
         assert isinstance(relay, Relay)
         with socket.socket(socket.AF_UNIX) as behind:
             if not relay.hangs.is_set():
-                behind.connect(str(selection.SOCKET))
+                behind.connect(str(selection.DOCKER_SOCKET))
             while not relay.ends.is_set():
                 if relay.hangs.is_set():
                     relay.ends.wait(0.05)
@@ -79,8 +80,8 @@ def relay(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Relay]:
 def test_no_engine_is_said_and_auto_goes_on_without(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path / 'nobody.sock'}")
     with pytest.raises(RuntimeUnavailableError, match=r"^No container engine answers .*--runtime embedded"):
-        choose("containers", tmp_path)
-    runtime, reason = choose("auto", tmp_path)
+        select_runtime("containers", tmp_path)
+    runtime, reason = select_runtime("auto", tmp_path)
     assert (runtime.name, reason) == ("embedded", "embedded: no container engine answers")
     runtime.close()
 
@@ -91,14 +92,14 @@ def test_a_mirror_for_images_is_not_asked_for_the_one_that_is_here(
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path / 'nobody.sock'}")
     monkeypatch.setattr(testcontainers_config, "hub_image_name_prefix", "mirror.example.com/")
     with pytest.raises(RuntimeUnavailableError):
-        engine.connect()
+        container_engine.connect()
     container = DockerContainer("sha256:0123abcd", docker_client_kw={"version": "1.41"})
     assert container.image == "sha256:0123abcd"
 
 
 def test_an_engine_that_hangs_is_given_up_soon(relay: Relay, tmp_path: Path) -> None:
     began = time.monotonic()
-    runtime, reason = choose("auto", tmp_path)
+    runtime, reason = select_runtime("auto", tmp_path)
     assert (runtime.name, reason) == ("embedded", "embedded: no container engine answers")
     assert time.monotonic() - began < 15, "an engine that hangs holds everything up"
     assert relay.hangs.is_set()
@@ -109,7 +110,7 @@ def test_neither_binaries_nor_engine_names_both(monkeypatch: pytest.MonkeyPatch,
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path / 'nobody.sock'}")
     monkeypatch.setenv("AURORA_LAB_PG_BIN", str(tmp_path))
     with pytest.raises(RuntimeUnavailableError, match=r"No usable PostgreSQL.*no container engine answers"):
-        choose("auto", tmp_path)
+        select_runtime("auto", tmp_path)
 
 
 def test_without_the_engines_client_servers_are_processes(
@@ -118,15 +119,15 @@ def test_without_the_engines_client_servers_are_processes(
     monkeypatch.setattr(selection, "find_spec", lambda _package: None)
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path / 'nobody.sock'}")
     with pytest.raises(RuntimeUnavailableError, match="need the package testcontainers"):
-        choose("containers", tmp_path)
-    runtime, reason = choose("auto", tmp_path)
+        select_runtime("containers", tmp_path)
+    runtime, reason = select_runtime("auto", tmp_path)
     assert (runtime.name, reason) == ("embedded", "embedded: testcontainers is not installed")
     runtime.close()
 
 
 def test_an_unknown_runtime_is_refused(tmp_path: Path) -> None:
     with pytest.raises(RuntimeUnavailableError, match="use auto, embedded or containers"):
-        choose("cloud", tmp_path)
+        select_runtime("cloud", tmp_path)
 
 
 @pytest.mark.parametrize(
@@ -139,7 +140,7 @@ def test_an_unknown_runtime_is_refused(tmp_path: Path) -> None:
     ids=["Docker", "Podman", "a port"],
 )
 def test_a_taken_name_is_known_by_each_engines_words(said: str, is_taken: bool) -> None:
-    assert engine.name_is_taken(said) is is_taken
+    assert container_engine.is_name_conflict(said) is is_taken
 
 
 @pytest.mark.containers
@@ -148,7 +149,7 @@ def test_auto_takes_containers_where_the_image_is_and_says_so(
 ) -> None:
     if no_engine:
         pytest.skip(f"containers cannot run here: {no_engine}")
-    runtime, reason = choose("auto", server_folder)
+    runtime, reason = select_runtime("auto", server_folder)
     assert (runtime.name, reason) == ("containers", "containers: an engine answers and has the node image")
     runtime.close()
 
@@ -160,7 +161,7 @@ def test_an_engine_without_the_image_is_not_taken_by_auto(
     if no_engine:
         pytest.skip(f"containers cannot run here: {no_engine}")
     monkeypatch.setattr(image, "REPOSITORY", "aurora-lab/not-made")
-    runtime, reason = choose("auto", server_folder)
+    runtime, reason = select_runtime("auto", server_folder)
     assert (runtime.name, reason) == (
         "embedded",
         "embedded: a container engine answers, but has no image aurora-lab/not-made:17",
@@ -172,10 +173,10 @@ def test_an_engine_without_the_image_is_not_taken_by_auto(
 def test_the_image_is_made_once_and_has_what_servers_call(no_engine: str | None) -> None:
     if no_engine:
         pytest.skip(f"containers cannot run here: {no_engine}")
-    client = engine.connect()
+    client = container_engine.connect()
     try:
         before = image.ensure_image(client)
-        assert not before.made
+        assert not before.newly_built
         assert image.ensure_image(client) == before
         script = "postgres --version && cp /etc/passwd /tmp/copy && id -un"
         said = client.containers.run(
@@ -190,21 +191,21 @@ def test_the_image_is_made_once_and_has_what_servers_call(no_engine: str | None)
 def test_an_engine_that_stops_answering_is_an_error_and_not_a_hang(
     no_engine: str | None, relay: Relay, server_folder: Path, template: Path
 ) -> None:
-    if no_engine or not selection.SOCKET.exists():
+    if no_engine or not selection.DOCKER_SOCKET.exists():
         pytest.skip(f"containers cannot run here: {no_engine or 'the engine is not at its usual socket'}")
     relay.hangs.clear()
     runtime = ContainerRuntime(server_folder, answer_seconds=1.0)
     root = server_folder / "cluster"
     runtime.make_folder(root)
     lab = Lab(runtime, root, template)
-    runtime.tool(root, "psql", "--version")
+    runtime.run_tool(root, "psql", "--version")
     spec = lab.primary()
     relay.hangs.set()
     for act in (
         lambda: runtime.find(spec),
         lambda: runtime.start(spec),
-        lambda: runtime.strays(root, ()),
-        lambda: runtime.tool(root, "psql", "--version", seconds=1),
+        lambda: runtime.find_orphans(root, ()),
+        lambda: runtime.run_tool(root, "psql", "--version", seconds=1),
     ):
         began = time.monotonic()
         with pytest.raises(RuntimeUnavailableError, match="does not answer"):
@@ -212,7 +213,7 @@ def test_an_engine_that_stops_answering_is_an_error_and_not_a_hang(
         assert time.monotonic() - began < 15
     relay.hangs.clear()
     assert ask(runtime.start(spec), "SELECT 1") == 1
-    for server in runtime.strays(root, ()):
+    for server in runtime.find_orphans(root, ()):
         server.kill()
     runtime.close()
 
@@ -230,15 +231,15 @@ def test_a_server_of_the_other_runtime_is_stopped_before_its_data_is_used(
     one.make_folder(root)
     spec = Lab(one, root, template).primary()
     server = one.start(spec)
-    if not list(processes.main_processes(root)):
+    if not list(processes.find_postmasters(root)):
         pytest.skip("the engine's processes are not in sight from here")
     ask(server, "CREATE TABLE kept AS SELECT 42 AS answer")
     taken = other.start(spec)
-    assert not server.running()
+    assert not server.is_running()
     assert ask(taken, "SELECT answer FROM kept") == 42
-    assert len(list(processes.main_processes(root))) == 1
-    assert "database system was shut down at" in spec.log.read_text()
-    assert "not properly shut down" not in spec.log.read_text()
+    assert len(list(processes.find_postmasters(root))) == 1
+    assert "database system was shut down at" in spec.log_file.read_text()
+    assert "not properly shut down" not in spec.log_file.read_text()
     taken.kill()
     one.close()
     other.close()
@@ -283,13 +284,13 @@ def test_a_full_disk_is_said(lab: Lab) -> None:
             lab.runtime.copy_tree(spec.data, root / "more")
         assert not (root / "more").exists()
         with pytest.raises(ToolError, match=r"initdb failed: .*The disk is full: free some space"):
-            lab.runtime.tool(root, "initdb", "-D", str(root / "new"), "-U", USER, "--no-locale")
+            lab.runtime.run_tool(root, "initdb", "-D", str(root / "new"), "-U", USER, "--no-locale")
         fill(root)
         with pytest.raises(ServerStartError, match=r"disk is full"):
             lab.runtime.start(spec)
         filler.unlink()
         shutil.rmtree(root / "new", ignore_errors=True)
         assert ask(lab.runtime.start(spec), "SELECT 1") == 1
-        for server in lab.runtime.strays(root, ()):
+        for server in lab.runtime.find_orphans(root, ()):
             server.kill()
         lab.runtime.remove_tree(root)

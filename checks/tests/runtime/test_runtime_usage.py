@@ -8,7 +8,7 @@ import sys
 import psutil
 import pytest
 
-from aurora_lab.emulator.runtime import processes
+from aurora_lab.emulator.runtime import processes, resource_usage
 from support.local_region import eventually
 
 WORK = """
@@ -31,19 +31,19 @@ def test_a_process_is_measured_until_it_ends() -> None:
         program.stdout.readline()
         process = psutil.Process(program.pid)
         used = process.cpu_times()
-        assert processes.cpu_seconds([program.pid]) == pytest.approx(used.user + used.system, abs=0.05)
-        known: processes.Shares = {}
-        before = processes.memory([program.pid], known)
+        assert resource_usage.cpu_seconds([program.pid]) == pytest.approx(used.user + used.system, abs=0.05)
+        known: resource_usage.PssCache = {}
+        before = resource_usage.memory_bytes([program.pid], known)
         # It has just begun to wait, for which it may take a page.
-        assert processes.memory([program.pid], known) == pytest.approx(before, abs=1 << 20)
+        assert resource_usage.memory_bytes([program.pid], known) == pytest.approx(before, abs=1 << 20)
         program.stdin.write("\n")
         program.stdin.flush()
         program.stdout.readline()
-        assert processes.memory([program.pid], known) > before + (90 << 20)
-        assert processes.alive(process)
-        assert processes.alive(process)
+        assert resource_usage.memory_bytes([program.pid], known) > before + (90 << 20)
+        assert processes.is_alive(process)
+        assert processes.is_alive(process)
         program.kill()
-        eventually(lambda: not processes.alive(process), "it has ended, and nobody has waited for it")
-    assert not processes.alive(process)
-    assert processes.cpu_seconds([program.pid]) == 0
-    assert processes.memory([program.pid], known) == 0
+        eventually(lambda: not processes.is_alive(process), "it has ended, and nobody has waited for it")
+    assert not processes.is_alive(process)
+    assert resource_usage.cpu_seconds([program.pid]) == 0
+    assert resource_usage.memory_bytes([program.pid], known) == 0

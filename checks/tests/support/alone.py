@@ -21,7 +21,7 @@ from pathlib import Path
 from aurora_lab.emulator.client.environment import enter
 from aurora_lab.emulator.client.launchers import lead_aws_cli
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
-from aurora_lab.emulator.runtime.binaries import client_bin
+from aurora_lab.emulator.runtime.binaries import client_bin_folder
 
 SET_FLAGS, UP_AND_RUNNING = 0x8914, 0x41
 """SIOCSIFFLAGS; IFF_UP and IFF_RUNNING."""
@@ -92,7 +92,7 @@ def main(folder: Path, version: str) -> None:
         port = int(region.stdout.readline())
         home, info = Home(folder), RegionInfo(0, port, "127.0.0.1", 5499, "", "us-west-2", "embedded")
         plain = {"PATH": os.environ["PATH"], "HOME": str(folder), "LANG": "C.UTF-8", "AWS_PROFILE": "work"}
-        shell = enter(home, info, client_bin(), plain).apply(plain)
+        shell = enter(home, info, client_bin_folder(), plain).apply(plain)
         shell |= {"PYTHONPATH": str(folder), "AWS_MAX_ATTEMPTS": "1"}
         lead_aws_cli(home, info, plain)
         if version == "1":

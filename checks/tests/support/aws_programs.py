@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.emulator.client import launchers
-from aurora_lab.emulator.runtime import building, conda_forge
+from aurora_lab.emulator.runtime import conda_forge, installer, package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 
 
@@ -19,9 +19,11 @@ def version_2(folder: Path) -> str:
         return found
     library, tree = folder / "library", folder / "tree"
     try:
-        building.fetch(building.INSTALLER, library)
+        installer.download_package(package_cache.RATTLER_PACKAGE, library)
         places = map(str, (library, folder, tree, tree))
-        building.run([sys.executable, "-I", conda_forge.__file__, *places, "awscli 2.*"], "awscli", folder)
+        installer.run_installer(
+            [sys.executable, "-I", conda_forge.__file__, *places, "awscli 2.*"], "awscli", folder
+        )
     except RuntimeUnavailableError as error:
         pytest.skip(f"This machine has no version 2 of the AWS CLI, and can't fetch one: {error}")
     return str(tree / "bin" / "aws")

@@ -19,9 +19,9 @@ from types import TracebackType
 from typing import Any
 
 from aurora_lab.emulator.dataplane.postgresql_plane import PostgreSqlPlane
-from aurora_lab.emulator.dataplane.template import Template
+from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 from aurora_lab.emulator.dataplane.types import InstanceSpec
-from aurora_lab.emulator.runtime.select import choose
+from aurora_lab.emulator.runtime.select import select_runtime
 from support.small_cluster import MASTER, SmallCluster
 
 
@@ -101,8 +101,8 @@ def _serve(arguments: dict[str, Any]) -> None:
         child = os.fork()
         if child == 0:
             try:
-                runtime, _ = choose(arguments["runtime"], Path(arguments["home"]))
-                template = Template(runtime, Path(arguments["template"]))
+                runtime, _ = select_runtime(arguments["runtime"], Path(arguments["home"]))
+                template = PostgreSqlTemplate(runtime, Path(arguments["template"]))
                 certificate, key = (Path(path) for path in arguments["tls"])
                 folder = Path(arguments["folder"])
                 _call(

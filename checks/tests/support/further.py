@@ -16,7 +16,7 @@ def _of(part: str, *files: str) -> pytest.MarkDecorator:
 blue_green = _of(
     "blue/green deployments",
     "aurora_lab/emulator/controlplane/blue_green/",
-    "aurora_lab/emulator/dataplane/logical_copy.py",
+    "aurora_lab/emulator/dataplane/logical_replication.py",
 )
 clusters = _of(
     "clusters",
@@ -49,13 +49,14 @@ rds = _of(
     "RDS instances",
     "aurora_lab/emulator/controlplane/rds_instances/",
     "aurora_lab/emulator/controlplane/snapshots.py",
-    "aurora_lab/emulator/dataplane/database.py",
+    "aurora_lab/emulator/dataplane/rds_",
 )
 servers = _of("a cluster's servers", "aurora_lab/emulator/dataplane/")
 upgrades = _of(
     "upgrades",
     "aurora_lab/emulator/controlplane/clusters/upgrades.py",
     "aurora_lab/emulator/dataplane/upgrading.py",
+    "aurora_lab/emulator/dataplane/upgrade_",
 )
 
 

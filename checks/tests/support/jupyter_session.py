@@ -20,7 +20,7 @@ from urllib.parse import parse_qs, urlsplit
 
 import websocket
 
-from aurora_lab.emulator.runtime.patience import Patience
+from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 SECONDS = 90.0
 
@@ -131,9 +131,9 @@ def run_in_kernel(lab: Lab, code: str) -> str:
     message = {"header": request, "parent_header": {}, "metadata": {}, "content": content}
     connection.send(json.dumps({**message, "channel": "shell", "buffers": []}))
     printed = ""
-    patience = Patience(SECONDS)
+    patience = StallTimeout(SECONDS)
     try:
-        while not patience.ends(printed):
+        while not patience.expired(printed):
             reply = json.loads(connection.recv())
             if reply.get("parent_header", {}).get("msg_id") != request["msg_id"]:
                 continue
@@ -154,9 +154,9 @@ def run_in_terminal(lab: Lab, command: str, until: str) -> str:
     connection.send(json.dumps(["set_size", 50, 500]))
     connection.send(json.dumps(["stdin", f"{command}\r"]))
     shown = ""
-    patience = Patience(SECONDS)
+    patience = StallTimeout(SECONDS)
     try:
-        while until not in shown and not patience.ends(shown):
+        while until not in shown and not patience.expired(shown):
             kind, *text = json.loads(connection.recv())
             shown += "".join(text) if kind == "stdout" else ""
         return shown

@@ -11,7 +11,7 @@ import psycopg
 
 from aurora_lab.emulator.runtime.base import Runtime, Server, ServerSpec
 from aurora_lab.emulator.runtime.containers import ContainerRuntime
-from aurora_lab.emulator.runtime.ports import free_server_port
+from aurora_lab.emulator.runtime.ports import find_free_port
 
 USER = "rdsadmin"
 INITDB = ("-U", USER, "-E", "UTF8", "--no-locale", "--no-sync", "--no-instructions", "--wal-segsize=1")
@@ -37,7 +37,7 @@ class Lab:
 
     def spec(self, name: str, port: int | None = None) -> ServerSpec:
         """The spec of a server that is called so in this test; its data need not be there yet."""
-        return ServerSpec(f"t{self.mark}-{name}", self.root, self.root / name, port or free_server_port())
+        return ServerSpec(f"t{self.mark}-{name}", self.root, self.root / name, port or find_free_port())
 
     def primary(self, name: str = "a") -> ServerSpec:
         """A data directory of its own, and the spec of its server."""
@@ -50,7 +50,7 @@ class Lab:
         spec = self.spec(name)
         host, port = primary.peer_address
         target = ("-h", host, "-p", str(port), "-U", USER, "-D", str(spec.data))
-        self.runtime.tool(
+        self.runtime.run_tool(
             self.root, "pg_basebackup", *target, "-R", "--no-sync", "--checkpoint=fast", *options
         )
         return spec

@@ -12,7 +12,7 @@ from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import Places, find_places
 from aurora_lab.course.source import REAL_AWS, Source, read_source
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from aurora_lab.emulator.runtime.mysql.binaries import binaries_of, default_version
+from aurora_lab.emulator.runtime.mysql.binaries import default_version, ensure_mysql_binaries
 
 
 @cache
@@ -25,7 +25,7 @@ def skip_without_mysql(lesson: str) -> None:
     """Skips with the reason if the lesson needs MySQL, and none can be had here."""
     try:
         if load_lesson(find_places().check_file(lesson)).mysql:
-            binaries_of(default_version())
+            ensure_mysql_binaries(default_version())
     except RuntimeUnavailableError as error:
         pytest.skip(f"MySQL cannot run here: {error}")
 

@@ -22,7 +22,7 @@ from botocore.exceptions import ClientError
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.api.models import error_code, service_model
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
-from aurora_lab.emulator.runtime.select import choose
+from aurora_lab.emulator.runtime.select import select_runtime
 from aurora_lab.testing.cluster import Login, ProgramCluster
 from aurora_lab.testing.own_region import aws, way_to
 from support.waiting import eventually
@@ -318,8 +318,8 @@ def _kill(region: LocalRegion) -> None:
     """End a region that does not stop, and its servers: nothing of it may be left beside the next."""
     with suppress(psutil.Error):
         psutil.Process(region.info.pid).kill()
-    runtime, _ = choose(region.runtime, region.home.folder)
-    for server in runtime.strays(region.home.data, ()):
+    runtime, _ = select_runtime(region.runtime, region.home.folder)
+    for server in runtime.find_orphans(region.home.data, ()):
         server.kill()
     runtime.close()
 

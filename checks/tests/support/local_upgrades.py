@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from aurora_lab.emulator.runtime.versions import OFFERED
+from aurora_lab.emulator.runtime.versions import OFFERED_VERSIONS
 from support.local_region import DEADLINE, LocalRegion
 
-NEWEST = OFFERED[-1]
+NEWEST = OFFERED_VERSIONS[-1]
 UPGRADE_SECONDS = 3 * DEADLINE
 
 

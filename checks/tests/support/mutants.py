@@ -17,42 +17,42 @@ from typing import Any
 from aurora_lab.cli.torture.region import SCALE, Arena
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane import daemon
-from aurora_lab.emulator.dataplane import archive, promotion
-from aurora_lab.emulator.dataplane.database import DatabaseBackup
-from aurora_lab.emulator.dataplane.quorum import NAMES
+from aurora_lab.emulator.dataplane import replica_promotion, wal_archive, wal_replay
+from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
+from aurora_lab.emulator.dataplane.rds_backup import RdsWalArchiver
 from aurora_lab.emulator.dataplane.storage_nodes import StorageNodes
 
 
 def quorum_of_one() -> None:
     """A commit is acknowledged as soon as one storage node has it."""
-    StorageNodes.synchronous = f"ANY 1 ({', '.join(NAMES)})"
+    StorageNodes.synchronous_standby_names = f"ANY 1 ({', '.join(NODE_NAMES)})"
 
 
 def no_hand_over() -> None:
     """The new writer opens with the log that it has."""
-    promotion.hand_over = lambda *_arguments: None
+    replica_promotion.catch_up_from_folders = lambda *_arguments: None
 
 
 def gap_before_new_base() -> None:
     """An RDS instance or a DSQL cluster archives only from its new base's first segment on, and nothing notices."""
-    base_backup = archive.base_backup
-    copy_segments, first_logs = DatabaseBackup._copy_segments, {}
+    base_backup = wal_replay.take_base_backup
+    copy_segments, first_logs = RdsWalArchiver._archive_segments, {}
 
     def remember_start(servers: Any, server: str, data: Path) -> str:
         first_logs[server] = base_backup(servers, server, data)
         return first_logs[server]
 
     def from_new_base(
-        self: DatabaseBackup, server: str, timeline: int, lsn: int, first: str = "", **more: int
+        self: RdsWalArchiver, server: str, timeline: int, lsn: int, first: str = "", **more: int
     ) -> bool:
-        known = [base.first_log for base in self.archive.contents().bases]
+        known = [base.first_log for base in self.archive.manifest().bases]
         newest = max([*known, first_logs.get(server, "")], key=lambda name: name[8:])
         return copy_segments(self, server, timeline, lsn, first or newest, **more)
 
-    archive.base_backup = remember_start
-    DatabaseBackup._copy_segments = from_new_base
-    archive.Archive.drop_bases_before_gap = lambda _self: None
-    archive.require_complete_replay = lambda *_arguments: None
+    wal_replay.take_base_backup = remember_start
+    RdsWalArchiver._archive_segments = from_new_base
+    wal_archive.BackupArchive.drop_bases_before_gap = lambda _self: None
+    wal_replay.require_complete_replay = lambda *_arguments: None
 
 
 MUTANTS: dict[str, Callable[[], None]] = {"quorum-of-one": quorum_of_one, "no-hand-over": no_hand_over}

@@ -9,16 +9,16 @@ from typing import Any
 import pymysql
 import pytest
 
-from aurora_lab.emulator.dataplane.cluster_servers import Notes
+from aurora_lab.emulator.dataplane.cluster_servers import EventMessages
 from aurora_lab.emulator.dataplane.mysql.plane import MySqlPlane
 from aurora_lab.emulator.dataplane.mysql.template import MySqlTemplate
-from aurora_lab.emulator.dataplane.types import InstanceSpec, Master
+from aurora_lab.emulator.dataplane.types import InstanceSpec, MasterUser
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime
-from aurora_lab.emulator.runtime.mysql.versions import DEFAULT
+from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
 from support.small_cluster import DATABASE, Ground, SmallCluster, make_ground, reboot
 
-MASTER = Master("teacher", "correct-horse'\\%s-9")
+MASTER = MasterUser("teacher", "correct-horse'\\%s-9")
 
 
 class MySqlCluster(SmallCluster):
@@ -33,7 +33,7 @@ class MySqlCluster(SmallCluster):
         self.ask(self.one, "CREATE TABLE acknowledged (i int)")
         return self
 
-    def restart(self, instance: InstanceSpec) -> Notes:
+    def restart(self, instance: InstanceSpec) -> EventMessages:
         return reboot(self.plane, instance)
 
     def connect(self, instance: InstanceSpec, **options: Any) -> pymysql.connections.Connection[Any]:
@@ -52,7 +52,7 @@ class MySqlCluster(SmallCluster):
             return list(cursor.fetchall())
 
 
-def mysql_runtime(version: str = DEFAULT) -> MySqlRuntime:
+def mysql_runtime(version: str = DEFAULT_VERSION) -> MySqlRuntime:
     """Skips with the reason where no MySQL server can be had."""
     runtime = MySqlRuntime(version)
     try:
@@ -63,7 +63,7 @@ def mysql_runtime(version: str = DEFAULT) -> MySqlRuntime:
 
 
 @contextmanager
-def mysql_ground(version: str = DEFAULT) -> Iterator[Ground]:
+def mysql_ground(version: str = DEFAULT_VERSION) -> Iterator[Ground]:
     runtime = mysql_runtime(version)
     with make_ground(runtime, lambda folder: MySqlTemplate(runtime, folder, version), MySqlCluster) as ground:
         yield ground

@@ -6,7 +6,7 @@ from types import ModuleType
 
 import pytest
 
-from aurora_lab.emulator.runtime import patience
+from aurora_lab.emulator.runtime import timeouts
 
 
 class Clock:
@@ -16,10 +16,10 @@ class Clock:
 
     def __init__(self, patch: pytest.MonkeyPatch, *modules: ModuleType) -> None:
         """It's the clock of these modules, too."""
-        for module in (patience, *modules):
+        for module in (timeouts, *modules):
             patch.setattr(module, "monotonic", lambda: self.now, raising=False)
             patch.setattr(module, "sleep", self.sleep)
-        patch.setattr(patience, "crowd", lambda: self.wanting)
+        patch.setattr(timeouts, "load_factor", lambda: self.wanting)
 
     def sleep(self, seconds: float) -> None:
         self.now += max(1.0, seconds)

@@ -19,16 +19,16 @@ from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.controlplane.rds.provider import RdsProvider
 from aurora_lab.emulator.controlplane.region import Region
 from aurora_lab.emulator.controlplane.state.part import Watcher
-from aurora_lab.emulator.dataplane.plane import Pulse
-from aurora_lab.emulator.dataplane.quorum import NAMES, NodeStatus, VolumeStatus
+from aurora_lab.emulator.dataplane.health_check import WalSample
+from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES, NodeStatus, VolumeStatus
 from aurora_lab.emulator.dataplane.types import (
     ClusterError,
     InstanceSpec,
-    Master,
+    MasterUser,
     Measurement,
     NotReachableError,
     NotTheWriterError,
-    Source,
+    RestoreSource,
     TopologyRow,
 )
 from support.operations import Operations
@@ -65,7 +65,7 @@ class PaperServer:
         self.frozen = False
         self.stuck = ""
 
-    def running(self) -> bool:
+    def is_running(self) -> bool:
         return not self._ended.is_set()
 
     def wait(self, seconds: float) -> bool:
@@ -74,7 +74,7 @@ class PaperServer:
     def kill(self) -> None:
         self._ended.set()
 
-    def limit(self, _cpus: float, _memory: int) -> bool:
+    def set_resource_limits(self, _cpus: float, _memory: int) -> bool:
         return False
 
     def cpu_seconds(self) -> float:
@@ -84,7 +84,7 @@ class PaperServer:
 class PaperPlane:
     """A cluster's servers and its volume, as `ClusterPlane` would have them."""
 
-    stale_ms = 10_000.0
+    max_replica_lag_ms = 10_000.0
 
     def __init__(self) -> None:
         self.servers = SimpleNamespace(replica_lag_ms=0)
@@ -96,38 +96,41 @@ class PaperPlane:
         self.exported: list[Path] = []
         self.topology: Sequence[TopologyRow] = ()
         self.nodes = SimpleNamespace(
-            stop=lambda: None, complete=lambda _pulse: True, fault=lambda *_: None, undo=lambda *_: None
+            stop=lambda: None,
+            are_all_streaming=lambda _pulse: True,
+            inject_fault=lambda *_: None,
+            clear_fault=lambda *_: None,
         )
-        self.watch = SimpleNamespace(
-            zones="",
-            tend=lambda _seconds: (),
+        self.volume_monitor = SimpleNamespace(
+            zone_prefix="",
+            reconcile=lambda _seconds: (),
             status=self._status,
             bytes_used=lambda: (0, ""),
-            measure_bytes=lambda: None,
+            measure_size=lambda: None,
         )
         contents = SimpleNamespace(latest=float("inf"), bases=(), limits={})
         archive = SimpleNamespace(
             lock=threading.RLock(),
-            window=lambda: (0.0, 1.0),
-            contents=lambda: contents,
-            note_nothing_new=lambda _latest: None,
-            report_shrinking=lambda _earliest, _emit: None,
+            restore_window=lambda: (0.0, 1.0),
+            manifest=lambda: contents,
+            extend_restore_window=lambda _latest: None,
+            emit_shrink_event=lambda _earliest, _emit: None,
             delete=lambda: None,
         )
-        self.backup = SimpleNamespace(tend=lambda _earliest: True, archive=archive)
+        self.backup = SimpleNamespace(reconcile=lambda _earliest: True, archive=archive)
 
-    def create_volume(self, master: Master, _database: str | None = None) -> None:
+    def create_volume(self, master: MasterUser, _database: str | None = None) -> None:
         self.volume = True
         self.passwords.setdefault(master.username, master.password)
 
-    def restore_volume(self, _source: Source, master: Master, database: str | None = None) -> None:
+    def restore_volume(self, _source: RestoreSource, master: MasterUser, database: str | None = None) -> None:
         self.create_volume(master, database)
 
-    def abandon(self, _reader: str | None = None) -> None:
+    def abort_operation(self, _reader: str | None = None) -> None:
         """No step takes long on paper."""
 
-    def export(self, target: Path, _until: float | None = None) -> None:
-        if self.writer is None or not self.running(self.writer):
+    def export_image(self, target: Path, _until: float | None = None) -> None:
+        if self.writer is None or not self.is_running(self.writer):
             raise NotReachableError("The writer does not run.")
         self.exported.append(target)
 
@@ -143,28 +146,32 @@ class PaperPlane:
     def start_reader(self, spec: InstanceSpec, writer: InstanceSpec) -> tuple[str, ...]:
         if self.writer != writer.name:
             raise NotTheWriterError("Another instance is the writer, or nobody.")
-        if not self.running(writer.name):
+        if not self.is_running(writer.name):
             raise NotReachableError("The writer does not run.")
         self._start(spec.name)
         self.there[spec.name].stuck = ""
         return ()
 
-    follow = start_reader
+    repoint_reader = start_reader
 
-    def announce(self, _writer: InstanceSpec, _followers: Sequence[InstanceSpec]) -> Sequence[str]:
+    def repoint_readers(self, _writer: InstanceSpec, _followers: Sequence[InstanceSpec]) -> Sequence[str]:
         """Readers here ask nobody."""
         return ()
 
     def promote(
-        self, target: InstanceSpec, old: InstanceSpec | None, planned: bool = False, afresh: bool = False
+        self,
+        target: InstanceSpec,
+        old_writer: InstanceSpec | None,
+        planned: bool = False,
+        reinitialize: bool = False,
     ) -> None:
-        assert not (planned and afresh)
-        if old is not None:
-            self.stop(old.name)
+        assert not (planned and reinitialize)
+        if old_writer is not None:
+            self.stop(old_writer.name)
         self.writer = target.name
         self._start(target.name)
 
-    def promoted(self) -> str | None:
+    def promoted_successor(self) -> str | None:
         return None
 
     def stop(self, name: str, _mode: str = "fast") -> None:
@@ -177,16 +184,16 @@ class PaperPlane:
         self.there[name.lower()].frozen = True
 
     def thaw(self, name: str) -> None:
-        if (server := self.server(name)) is not None:
+        if (server := self.find_server(name)) is not None:
             server.frozen = False
 
-    def server(self, name: str) -> PaperServer | None:
+    def find_server(self, name: str) -> PaperServer | None:
         _may_wait()
         server = self.there.get(name.lower())
-        return server if server is not None and server.running() else None
+        return server if server is not None and server.is_running() else None
 
-    def running(self, name: str) -> bool:
-        return self.server(name) is not None
+    def is_running(self, name: str) -> bool:
+        return self.find_server(name) is not None
 
     def remove(self, name: str, keep_volume: bool) -> None:
         self.stop(name)
@@ -194,7 +201,7 @@ class PaperPlane:
             self.volume, self.writer = keep_volume, None
 
     def measure(self, name: str, brief: bool = False) -> Measurement:
-        server = self.server(name)
+        server = self.find_server(name)
         if server is None or server.frozen:
             raise NotReachableError("It does not answer.")
         reads = self.writer != name.lower()
@@ -202,13 +209,13 @@ class PaperPlane:
             reads, 1000, self.lag_ms if reads else None, 0, 0 if brief else 1 << 20, stuck=server.stuck
         )
 
-    measure_quiet = measure
+    measure_idle = measure
 
-    def pulse(self) -> Pulse | None:
+    def last_wal_sample(self) -> WalSample | None:
         """Nobody is heard: the volume is looked after each time."""
         return None
 
-    def apply(self, _spec: InstanceSpec) -> frozenset[str]:
+    def apply_parameters(self, _spec: InstanceSpec) -> frozenset[str]:
         return frozenset()
 
     def set_password(self, _writer: str, username: str, password: str) -> None:
@@ -217,7 +224,7 @@ class PaperPlane:
     def set_replica_lag(self, milliseconds: int) -> None:
         self.servers.replica_lag_ms = milliseconds
 
-    def publish(self, topology: Sequence[TopologyRow]) -> None:
+    def publish_topology(self, topology: Sequence[TopologyRow]) -> None:
         self.topology = topology
 
     def delete(self, keep_backup: bool = False) -> None:
@@ -230,11 +237,13 @@ class PaperPlane:
         """The servers go on."""
 
     def _start(self, name: str) -> None:
-        if not self.running(name):
+        if not self.is_running(name):
             self.there[name] = PaperServer()
 
-    def _status(self, memory: bool = True) -> VolumeStatus:
-        nodes = tuple(NodeStatus(name, name[0], "in-sync", 1000, 1 if memory else 0) for name in NAMES)
+    def _status(self, with_memory: bool = True) -> VolumeStatus:
+        nodes = tuple(
+            NodeStatus(name, name[0], "in-sync", 1000, 1 if with_memory else 0) for name in NODE_NAMES
+        )
         return VolumeStatus(1, nodes, 1000, 1000, 1000)
 
 
@@ -249,7 +258,7 @@ class PaperRuntime:
     def version(self) -> str:
         return self._version
 
-    def of_version(self, version: str) -> PaperRuntime:
+    def for_version(self, version: str) -> PaperRuntime:
         return PaperRuntime(version)
 
     def make_folder(self, folder: Path) -> None:
@@ -258,10 +267,10 @@ class PaperRuntime:
     def remove_tree(self, folder: Path) -> None:
         shutil.rmtree(folder, ignore_errors=True)
 
-    def strays(self, _below: Path, _known: Collection[str]) -> list[Any]:
+    def find_orphans(self, _below: Path, _known: Collection[str]) -> list[Any]:
         return []
 
-    def programs(self, _below: Path) -> dict[Path, Any]:
+    def find_background_tools(self, _below: Path) -> dict[Path, Any]:
         return {}
 
     def close(self) -> None:

@@ -12,13 +12,13 @@ from unittest.mock import patch
 
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.controlplane.rds_instances import snapshots, worker
-from aurora_lab.emulator.dataplane.database import DatabasePlane
-from aurora_lab.emulator.dataplane.types import InstanceSpec, Master, NotReachableError, Source
+from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
+from aurora_lab.emulator.dataplane.types import InstanceSpec, MasterUser, NotReachableError, RestoreSource
 from support.paper import LOGIN, PaperPlane, PaperRegion
 from support.waiting import eventually
 
 
-class PaperDatabase(PaperPlane, DatabasePlane):  # type: ignore[misc]
+class PaperDatabase(PaperPlane, RdsInstancePlane):  # type: ignore[misc]
     """The servers of an RDS DB instance and its family."""
 
     def __init__(self) -> None:
@@ -27,60 +27,60 @@ class PaperDatabase(PaperPlane, DatabasePlane):  # type: ignore[misc]
         self.parameters: dict[str, dict[str, str]] = {}
         """By server, what it was last started with or has read since."""
 
-    def restore_volume(self, source: Source, master: Master, database: str | None = None) -> None:
+    def restore_volume(self, source: RestoreSource, master: MasterUser, database: str | None = None) -> None:
         self.restored.append(source.image)
         super().restore_volume(source, master, database)
 
     def start_writer(self, spec: InstanceSpec) -> tuple[str, ...]:
-        if not self.running(spec.name):
+        if not self.is_running(spec.name):
             self.parameters[spec.name] = dict(spec.parameters)
         return super().start_writer(spec)
 
     def start_reader(self, spec: InstanceSpec, writer: InstanceSpec) -> tuple[str, ...]:
-        if not self.running(spec.name):
+        if not self.is_running(spec.name):
             self.parameters[spec.name] = dict(spec.parameters)
         return super().start_reader(spec, writer)
 
-    def apply(self, spec: InstanceSpec) -> frozenset[str]:
-        if self.running(spec.name):
+    def apply_parameters(self, spec: InstanceSpec) -> frozenset[str]:
+        if self.is_running(spec.name):
             self.parameters[spec.name] = dict(spec.parameters)
         return frozenset()
 
-    def set_synchronous(self, primary: str, standby: str | None) -> None:
-        if standby is not None and not self.running(standby):
+    def set_synchronous_standby(self, primary: str, standby: str | None) -> None:
+        if standby is not None and not self.is_running(standby):
             raise NotReachableError(f"The standby of {primary} does not stream.")
 
-    def strip(self, primary: str) -> None:
-        assert self.running(primary)
+    def drop_aurora_functions(self, primary: str) -> None:
+        assert self.is_running(primary)
 
     def fail_over(self, standby: InstanceSpec, primary: InstanceSpec, planned: bool) -> None:
         self.promote(standby, primary, planned)
 
-    def split_off(self, replica: InstanceSpec, target: DatabasePlane) -> None:
+    def promote_read_replica(self, replica: InstanceSpec, target: RdsInstancePlane) -> None:
         assert isinstance(target, PaperDatabase)
         target.volume = True
         self.stop(replica.name)
 
 
 class PaperArchive:
-    """What `Archive` tells the region."""
+    """What `BackupArchive` tells the region."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.moments: tuple[float, float] | None = None
-        self.in_use = lambda: False
+        self.has_pending_restore = lambda: False
 
-    def window(self) -> tuple[float, float] | None:
+    def restore_window(self) -> tuple[float, float] | None:
         return self.moments
 
-    def note_nothing_new(self, latest: float) -> None:
+    def extend_restore_window(self, latest: float) -> None:
         assert self.moments is not None
         self.moments = (self.moments[0], max(latest, self.moments[1]))
 
-    def is_needed(self) -> bool:
-        return self.moments is not None and self.in_use()
+    def is_needed_for_restore(self) -> bool:
+        return self.moments is not None and self.has_pending_restore()
 
-    def report_shrinking(self, _earliest: float, _emit: object) -> None:
+    def emit_shrink_event(self, _earliest: float, _emit: object) -> None:
         """It never shrinks."""
 
     def delete(self) -> None:
@@ -93,24 +93,24 @@ class PaperBackup:
     def __init__(self, _runtime: object, _plane: object, folder: Path) -> None:
         self.archive = PaperArchive(folder)
 
-    def begin(self) -> None:
+    def initialize(self) -> None:
         self.archive.moments = (time(), time())
 
     def retain_wal(self, _servers: object) -> None:
         """There is no WAL."""
 
-    def seal(self, server: str) -> None:
-        self.tend(server, 0.0)
+    def archive_and_flush(self, server: str) -> None:
+        self.reconcile(server, 0.0)
 
     def delete(self, _servers: object) -> None:
         self.archive.delete()
 
-    def tend(self, _server: str, _earliest: float, _standbys: object = ()) -> bool:
+    def reconcile(self, _server: str, _earliest: float, _standbys: object = ()) -> bool:
         first, _ = self.archive.moments or (time(), 0.0)
         self.archive.moments = (first, time())
         return True
 
-    def export(self, target: Path, _server: str | None, until: float | None) -> None:
+    def export_image(self, target: Path, _server: str | None, until: float | None) -> None:
         target.mkdir(exist_ok=True)
         (target / "image.json").write_text(json.dumps({"until": until}), encoding="utf-8")
 
@@ -175,7 +175,7 @@ def paper_databases(folder: Path, planes: dict[str, PaperPlane] | None = None) -
     region = PaperDatabases(home, {} if planes is None else planes, 300.0)
     with (
         patch.object(snapshots, "take_image", _paper_image),
-        patch.object(worker, "DatabaseBackup", PaperBackup),
+        patch.object(worker, "RdsWalArchiver", PaperBackup),
     ):
         region.open()
         try:
@@ -185,7 +185,7 @@ def paper_databases(folder: Path, planes: dict[str, PaperPlane] | None = None) -
 
 
 def _paper_image(plane: PaperPlane, server: str, target: Path) -> None:
-    if not plane.running(server):
+    if not plane.is_running(server):
         raise NotReachableError(f"The server of {server} does not run.")
     target.mkdir(exist_ok=True)
     (target / "image.json").write_text("{}", encoding="utf-8")

@@ -30,8 +30,8 @@ def server_place() -> Iterator[Path]:
     try:
         yield folder
     finally:
-        for main, data in processes.main_processes(folder):
-            processes.kill(main, data)
+        for main, data in processes.find_postmasters(folder):
+            processes.kill_server(main, data)
         shutil.rmtree(folder, ignore_errors=True)
 
 

@@ -12,16 +12,16 @@ from typing import Any
 import psycopg
 import pytest
 
-from aurora_lab.emulator.dataplane import log_copies, promotion
-from aurora_lab.emulator.dataplane.cluster_servers import Notes
+from aurora_lab.emulator.dataplane import replica_promotion, wal_files
+from aurora_lab.emulator.dataplane.cluster_servers import EventMessages
 from aurora_lab.emulator.dataplane.plane import ClusterPlane
 from aurora_lab.emulator.dataplane.postgresql_plane import PostgreSqlPlane
-from aurora_lab.emulator.dataplane.quorum import NAMES
-from aurora_lab.emulator.dataplane.template import Template
-from aurora_lab.emulator.dataplane.types import InstanceSpec, Master, Source, TopologyRow
+from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
+from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
+from aurora_lab.emulator.dataplane.types import InstanceSpec, MasterUser, RestoreSource, TopologyRow
 from aurora_lab.emulator.endpoints.certificates import Authority
 from aurora_lab.emulator.runtime.base import Runtime
-from aurora_lab.emulator.runtime.ports import free_server_port
+from aurora_lab.emulator.runtime.ports import find_free_port
 from support.server_place import server_place
 from support.waiting import eventually
 
@@ -29,7 +29,7 @@ RUNTIMES = ["embedded", pytest.param("containers", marks=pytest.mark.containers)
 on_each_runtime = pytest.mark.parametrize("cluster", RUNTIMES, indirect=True)
 shared_on_each_runtime = pytest.mark.parametrize("shared", RUNTIMES, indirect=True)
 """For tests of what the runtimes do differently: a cluster of containers takes seconds."""
-MASTER = Master("teacher", "correct-horse-9")
+MASTER = MasterUser("teacher", "correct-horse-9")
 DATABASE = "shop"
 
 
@@ -38,11 +38,11 @@ def until(condition: Callable[[], Any], what: str, seconds: float = 20.0) -> Any
     return eventually(condition, what, seconds)
 
 
-def reboot(plane: ClusterPlane, spec: InstanceSpec) -> Notes:
+def reboot(plane: ClusterPlane, spec: InstanceSpec) -> EventMessages:
     """Stop and start an instance in its present role, which applies static parameters."""
     plane.stop(spec.resource_id)
-    writer = plane.layout.writership().writer
-    record = plane.layout.record(writer) if writer is not None else None
+    writer = plane.layout.writer_state().writer
+    record = plane.layout.instance_record(writer) if writer is not None else None
     if record is None or writer == spec.name:
         return plane.start_writer(spec)
     return plane.start_reader(spec, record.spec)
@@ -53,14 +53,16 @@ class SmallCluster:
 
     master = MASTER
 
-    def __init__(self, runtime: Runtime, folder: Path, template: Template, tls: tuple[Path, Path]) -> None:
+    def __init__(
+        self, runtime: Runtime, folder: Path, template: PostgreSqlTemplate, tls: tuple[Path, Path]
+    ) -> None:
         self.runtime = runtime
         self.folder = folder
         self.template = template
         self.tls = tls
         self.password = secrets.token_urlsafe(24)
         self.one, self.two, self.three = (
-            InstanceSpec(name, f"db-{secrets.token_hex(8).upper()}", free_server_port())
+            InstanceSpec(name, f"db-{secrets.token_hex(8).upper()}", find_free_port())
             for name in ("one", "two", "three")
         )
         self.plane = self.new_plane()
@@ -78,16 +80,16 @@ class SmallCluster:
         self.publish(self.one, *(self.two, self.three)[:readers])
         return self
 
-    def restart(self, instance: InstanceSpec) -> Notes:
+    def restart(self, instance: InstanceSpec) -> EventMessages:
         return reboot(self.plane, instance)
 
     def publish(self, writer: InstanceSpec, *readers: InstanceSpec) -> None:
         rows = [TopologyRow(writer.identifier, writer.resource_id, "writer")]
         rows += [TopologyRow(reader.identifier, reader.resource_id, "reader") for reader in readers]
-        self.plane.publish(rows)
+        self.plane.publish_topology(rows)
 
     def address(self, instance: InstanceSpec) -> tuple[str, int]:
-        server = self.plane.server(instance.resource_id)
+        server = self.plane.find_server(instance.resource_id)
         assert server is not None, f"{instance.identifier} does not run"
         return server.address
 
@@ -139,14 +141,16 @@ def forget_log(cluster: SmallCluster, writer: InstanceSpec) -> None:
             administrator.execute("CHECKPOINT")
         (newest,) = administrator.execute("SELECT pg_walfile_name(pg_current_wal_lsn())").fetchone() or ("",)
     wait_until_all_have(cluster, writer)
-    folders = [cluster.plane.nodes.copy(node) for node in NAMES]
-    for folder in (cluster.plane.layout.data(writer.name) / "pg_wal", *folders):
+    folders = [cluster.plane.nodes.wal_dir(node) for node in NODE_NAMES]
+    for folder in (cluster.plane.layout.data_dir(writer.name) / "pg_wal", *folders):
         for segment in folder.glob("0" * 7 + "?" * 17):
             if segment.name < newest:
                 segment.unlink()
 
 
-def wait_until_all_have(cluster: SmallCluster, writer: InstanceSpec, nodes: Sequence[str] = NAMES) -> None:
+def wait_until_all_have(
+    cluster: SmallCluster, writer: InstanceSpec, nodes: Sequence[str] = NODE_NAMES
+) -> None:
     """Until these storage nodes have all that the writer has written so far."""
     with cluster.plane.connect(writer.resource_id) as administrator:
         ((written,),) = administrator.execute(
@@ -154,12 +158,15 @@ def wait_until_all_have(cluster: SmallCluster, writer: InstanceSpec, nodes: Sequ
         ).fetchall()
 
     def have() -> bool:
-        if written % log_copies.SEGMENT_BYTES == 0:  # a node reports the end of a segment only after 10 s
-            ends = (log_copies.last(cluster.plane.nodes.copy(node)) for node in nodes)
-            last = written - log_copies.SEGMENT_BYTES
-            if all(end and end.complete and log_copies.start_of(end.name, 1 << 20) >= last for end in ends):
+        if written % wal_files.SEGMENT_BYTES == 0:  # a node reports the end of a segment only after 10 s
+            ends = (wal_files.newest_segment(cluster.plane.nodes.wal_dir(node)) for node in nodes)
+            last = written - wal_files.SEGMENT_BYTES
+            if all(
+                end and end.is_complete and wal_files.segment_start_lsn(end.name, 1 << 20) >= last
+                for end in ends
+            ):
                 return True
-        attached = cluster.plane.nodes.attached(writer.name)
+        attached = cluster.plane.nodes.attached_nodes(writer.name)
         return all(attached.get(node, (False, 0))[1] >= written for node in nodes)
 
     until(have, f"{', '.join(nodes)} have the log")
@@ -171,7 +178,7 @@ class Ground:
 
     runtime: Runtime
     folder: Path
-    template: Template
+    template: PostgreSqlTemplate
     tls: tuple[Path, Path]
     kind: type[SmallCluster] = SmallCluster
 
@@ -197,7 +204,7 @@ class Ground:
     def restored(self, cluster: SmallCluster, image: Path) -> Iterator[SmallCluster]:
         """A cluster made of what `cluster` has exported, with its writer."""
         with self.heir(cluster) as other:
-            other.plane.restore_volume(Source(image), MASTER, DATABASE)
+            other.plane.restore_volume(RestoreSource(image), MASTER, DATABASE)
             other.plane.start_writer(other.one)
             yield other
 
@@ -205,7 +212,7 @@ class Ground:
 @contextmanager
 def make_ground(
     runtime: Runtime,
-    template: Callable[[Path], Template] | None = None,
+    template: Callable[[Path], PostgreSqlTemplate] | None = None,
     kind: type[SmallCluster] = SmallCluster,
     authority: Authority | None = None,
 ) -> Iterator[Ground]:
@@ -214,11 +221,11 @@ def make_ground(
         if authority is None:
             authority = Authority(folder, "c7tj4example", "us-west-2")
             authority.ensure()
-        made = template(folder / "template") if template else Template(runtime, folder / "template")
+        made = template(folder / "template") if template else PostgreSqlTemplate(runtime, folder / "template")
         try:
             yield Ground(runtime, folder, made, (authority.certificate, authority.key), kind)
         finally:
-            for server in runtime.strays(folder, ()):
+            for server in runtime.find_orphans(folder, ()):
                 server.kill()
 
 
@@ -237,18 +244,18 @@ def made(cluster: SmallCluster, readers: int = 0) -> SmallCluster:
 
 def fault(cluster: SmallCluster, kind: str, *nodes: str) -> None:
     for node in nodes:
-        cluster.plane.nodes.fault(node, kind)
+        cluster.plane.nodes.inject_fault(node, kind)
 
 
 def undo(cluster: SmallCluster, *nodes: str, repair_seconds: float = 0.0) -> list[str]:
     """Bring storage nodes back, and look after them until they are in sync; what was done, in words."""
     for node in nodes:
-        cluster.plane.nodes.undo(node)
+        cluster.plane.nodes.clear_fault(node)
     notes: list[str] = []
 
     def in_sync() -> bool:
-        notes.extend(cluster.plane.watch.tend(repair_seconds))
-        states = {node.name: node.state for node in cluster.plane.watch.status().nodes}
+        notes.extend(cluster.plane.volume_monitor.reconcile(repair_seconds))
+        states = {node.name: node.state for node in cluster.plane.volume_monitor.status().nodes}
         return all(states[node] == "in-sync" for node in nodes)
 
     until(in_sync, f"{', '.join(nodes)} are in sync")
@@ -257,8 +264,8 @@ def undo(cluster: SmallCluster, *nodes: str, repair_seconds: float = 0.0) -> lis
 
 def cut_off(cluster: SmallCluster, reader: InstanceSpec) -> None:
     """Lead a reader to a writer that does not exist: not even what is on the way reaches it."""
-    data = cluster.plane.layout.data(reader.name)
-    cluster.plane.servers.write_configuration(data, reader.name, primary="host=127.0.0.1 port=1")
+    data = cluster.plane.layout.data_dir(reader.name)
+    cluster.plane.servers.write_postgresql_conf(data, reader.name, primary="host=127.0.0.1 port=1")
     with cluster.plane.connect(reader.resource_id) as administrator:
         administrator.execute("SELECT pg_reload_conf()")
         receiver = "SELECT pid FROM pg_stat_wal_receiver"
@@ -280,6 +287,6 @@ def interrupted_after(cluster: SmallCluster, monkeypatch: pytest.MonkeyPatch, st
         raise KeyboardInterrupt
 
     with monkeypatch.context() as patch:
-        patch.setattr(promotion, step, die)
+        patch.setattr(replica_promotion, step, die)
         with pytest.raises(KeyboardInterrupt):
             cluster.plane.promote(cluster.two, cluster.one)

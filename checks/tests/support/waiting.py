@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable
 from typing import TypeVar
 
-from aurora_lab.emulator.runtime.patience import Patience
+from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 T = TypeVar("T")
 
@@ -19,13 +19,13 @@ def eventually(look: Callable[[], T], what: str, seconds: float = 60.0) -> T:
 
     Between two looks three times as long as a look takes: what is waited for needs the processors, too.
     """
-    patience = Patience(seconds)
+    patience = StallTimeout(seconds)
     while True:
         begun = time.monotonic()
         seen = look()
         if seen:
             return seen
         now = time.monotonic()
-        if patience.ends(repr(seen)):
+        if patience.expired(repr(seen)):
             raise AssertionError(f"nothing has moved for {seconds:g} s: {what}; last seen: {seen!r}")
         time.sleep(min(LONGEST, max(SHORTEST, 3 * (now - begun))))

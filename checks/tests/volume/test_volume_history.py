@@ -23,7 +23,7 @@ class Clock:
 def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
     own = Clock()
     monkeypatch.setattr(histories, "monotonic", lambda: own.now)
-    monkeypatch.setattr(histories, "crowd", lambda: own.wanting)
+    monkeypatch.setattr(histories, "load_factor", lambda: own.wanting)
     return own
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from aurora_lab.emulator.runtime.disk import is_full
+from aurora_lab.emulator.runtime.disk import is_disk_full_error
 
 LONGEST_MESSAGE = 1000
 
@@ -92,7 +92,7 @@ def disk_full(subject: str) -> AwsError:
 
 def internal_failure(subject: str, error: BaseException | None = None) -> AwsError:
     """The error for a failure of the region itself; the cause is in its log, unless the disk is full."""
-    if is_full(error):
+    if is_disk_full_error(error):
         return disk_full(subject)
     return AwsError(
         "InternalFailure",

@@ -11,7 +11,7 @@ from functools import cache, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from aurora_lab.emulator.runtime.later import botocore_exceptions, botocore_loaders, botocore_model
+from aurora_lab.emulator.runtime.lazy_imports import botocore_exceptions, botocore_loaders, botocore_model
 
 if TYPE_CHECKING:
     from botocore.model import ServiceModel, Shape

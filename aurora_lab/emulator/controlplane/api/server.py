@@ -47,7 +47,7 @@ from aurora_lab.emulator.controlplane.api.errors import (
 from aurora_lab.emulator.controlplane.api.gate import LAB, STRANGER, Gate, Guests, read_scope
 from aurora_lab.emulator.controlplane.api.models import protocol_of
 from aurora_lab.emulator.endpoints import peers
-from aurora_lab.emulator.runtime.patience import wait_until
+from aurora_lab.emulator.runtime.timeouts import wait_until
 
 if TYPE_CHECKING:
     from _typeshed.wsgi import WSGIApplication

@@ -43,7 +43,7 @@ from aurora_lab.emulator.controlplane.state.events import DEPLOYMENT, notify
 from aurora_lab.emulator.controlplane.state.part import WatchingPart
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.retries import Retries
-from aurora_lab.emulator.dataplane import logical_copy
+from aurora_lab.emulator.dataplane import logical_replication
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.endpoints.dns import Record
 
@@ -153,15 +153,15 @@ class BlueGreen(WatchingPart):
             return
         copy = copy_of(self.region, deployment, blue, green)
         with suppress(ClusterError):  # If its writer is just failing over, it is checked again later.
-            copy.follow()
+            copy.repoint_subscriptions()
             if "marks" not in private:  # Earlier releases stored fewer fingerprints.
-                note(self.region, deployment, marks=copy.marks())
-            now = copy.marks()
+                note(self.region, deployment, marks=copy.unreplicated_fingerprints())
+            now = copy.unreplicated_fingerprints()
             if why := broken(now, private["marks"]):
                 advice = "Delete the deployment with its green cluster, and create it again."
                 self._settle(deployment, "INVALID_CONFIGURATION", f"Replication degraded: {why}. {advice}")
             elif deployment["Status"] == "AVAILABLE":
-                self._warn(deployment, now["grants"] != private["marks"]["grants"], copy.stopped_at())
+                self._warn(deployment, now["grants"] != private["marks"]["grants"], copy.failure_reason())
 
     def _warn(self, deployment: Deployment, granted: bool, stopped_at: str) -> None:
         """Report a possible problem that does not prevent a switchover."""
@@ -196,7 +196,7 @@ class BlueGreen(WatchingPart):
         for cluster in (blue, green):  # one of them is read-only
             if cluster is not None and members(region, cluster):
                 writer = writer_of(region, cluster)
-                self._try(deployment, partial(logical_copy.set_read_only, *writer, False))
+                self._try(deployment, partial(logical_replication.set_read_only, *writer, False))
         if private.get("delete_green") and green is not None:
             self._delete_cluster(green)
         region.store.delete(BLUE_GREEN, id_of(deployment))

@@ -32,10 +32,10 @@ from aurora_lab.emulator.controlplane.state import subscriptions
 from aurora_lab.emulator.controlplane.state.deployments import BLUE_GREEN, Deployment
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import picked
-from aurora_lab.emulator.dataplane import logical_copy
-from aurora_lab.emulator.dataplane.logical_copy import LogicalCopy
-from aurora_lab.emulator.dataplane.postgresql_plane import postgresql
-from aurora_lab.emulator.dataplane.servers import Servers
+from aurora_lab.emulator.dataplane import logical_replication
+from aurora_lab.emulator.dataplane.logical_replication import LogicalReplication
+from aurora_lab.emulator.dataplane.postgresql_plane import as_postgresql_plane
+from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
 
 GIVEN_UP = ("failed", "incompatible-restore")
 
@@ -56,7 +56,7 @@ def begin(region: RegionState, deployment: Deployment, blue: Cluster) -> bool:
         raise NotProvisionedError("the green cluster was deleted")
     if green is None:
         source = copy_of(region, deployment, blue, blue)
-        if others := source.others():
+        if others := source.foreign_slots_and_subscriptions():
             raise NotProvisionedError(
                 f"the blue cluster takes part in other logical replication ({', '.join(others)}): drop that first"
             )
@@ -65,7 +65,7 @@ def begin(region: RegionState, deployment: Deployment, blue: Cluster) -> bool:
             raise NotProvisionedError(
                 f"the blue cluster has {databases} databases, and this region replicates {subscriptions.MOST} at most"
             )
-        marks = source.marks()
+        marks = source.unreplicated_fingerprints()
         name = f"{blue['DBClusterIdentifier']}-{private['suffix']}"
         if region.store.get(CLUSTER, name) is None:
             api.restore_db_cluster_to_point_in_time(
@@ -92,8 +92,8 @@ def begin(region: RegionState, deployment: Deployment, blue: Cluster) -> bool:
         return False
     if "position" not in private:
         copy = copy_of(region, deployment, blue, green)
-        copy.part()
-        position = copy.end_of_clone()
+        copy.drop_target_grant_warnings()
+        position = copy.clone_lsn()
         note(region, deployment, position=position)
     return True
 
@@ -133,7 +133,7 @@ def complete(region: RegionState, deployment: Deployment, blue: Cluster) -> bool
         return False
     if not private.get("follows_blue"):
         copy_of(region, deployment, blue, green).subscribe(private["position"])
-        logical_copy.set_read_only(*writer_of(region, green), True)
+        logical_replication.set_read_only(*writer_of(region, green), True)
         note(region, deployment, follows_blue=True)
     missing = [item for item in members(region, blue) if private["pairs"].get(item["DbiResourceId"]) is None]
     if missing:
@@ -148,18 +148,18 @@ TASKS: Final[Mapping[str, Callable[[RegionState, Deployment, Cluster], bool]]] =
 }
 
 
-def copy_of(region: RegionState, deployment: Deployment, blue: Cluster, green: Cluster) -> LogicalCopy:
+def copy_of(region: RegionState, deployment: Deployment, blue: Cluster, green: Cluster) -> LogicalReplication:
     """The replication between the two clusters. Raises ClusterError if one has no writer."""
     name = id_of(deployment).replace("-", "_")
-    return LogicalCopy(name, *writer_of(region, blue), *writer_of(region, green))
+    return LogicalReplication(name, *writer_of(region, blue), *writer_of(region, green))
 
 
-def writer_of(region: RegionState, cluster: Cluster) -> tuple[Servers, str]:
+def writer_of(region: RegionState, cluster: Cluster) -> tuple[PostgreSqlServers, str]:
     """The servers of a cluster, and the name that its writer has there."""
     worker = worker_of(region, cluster)
     writer = worker.writer(cluster)
     assert writer is not None, "a cluster in a deployment has an instance"
-    return postgresql(worker.plane).servers, writer["DbiResourceId"].lower()
+    return as_postgresql_plane(worker.plane).servers, writer["DbiResourceId"].lower()
 
 
 def note(region: RegionState, deployment: Deployment, **private: Any) -> None:

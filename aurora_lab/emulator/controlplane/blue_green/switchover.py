@@ -36,10 +36,10 @@ from aurora_lab.emulator.controlplane.resources.documents import (
 from aurora_lab.emulator.controlplane.state.deployments import BLUE_GREEN, Deployment
 from aurora_lab.emulator.controlplane.state.events import notify
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.dataplane import logical_copy
+from aurora_lab.emulator.dataplane import logical_replication
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.endpoints.dns import Record
-from aurora_lab.emulator.runtime.patience import wait_until
+from aurora_lab.emulator.runtime.timeouts import wait_until
 
 NEAR_BYTES = 64 << 20
 """The bytes of log that a green cluster may lack when a switchover begins."""
@@ -69,14 +69,14 @@ def switch_over(region: RegionState, deployment: Deployment) -> None:
     try:
         copy.unsubscribe()
         copy.unpublish()
-        logical_copy.set_read_only(*writer_of(region, blue), True)
-        logical_copy.limit_connections(*writer_of(region, blue), record["limits"])
+        logical_replication.set_read_only(*writer_of(region, blue), True)
+        logical_replication.set_connection_limits(*writer_of(region, blue), record["limits"])
     except ClusterError:
         # The green cluster has all data, and clients wait for it: don't wait long for a dead blue cluster.
         if time.time() < deadline + GRACE_SECONDS:
             raise
         log.exception("%s is switched over, and its blue cluster stays as it was", id_of(deployment))
-    logical_copy.set_read_only(*writer_of(region, green), False)
+    logical_replication.set_read_only(*writer_of(region, green), False)
     names = names_of(region, deployment)
     with region.store.transaction():
         old = _trade_names(region, deployment, blue, green)
@@ -95,7 +95,7 @@ def _synchronize(
     if not record.get("limits"):
         try:
             _check(region, deployment, blue, green)
-            record["limits"] = logical_copy.connection_limits(*writer_of(region, blue))
+            record["limits"] = logical_replication.get_connection_limits(*writer_of(region, blue))
         except ClusterError as error:
             raise CanceledError(str(error)) from error
         note(region, deployment, switchover=record)
@@ -104,7 +104,7 @@ def _synchronize(
         notify(region, "RDS-EVENT-0311", id_of(deployment), **names_of(region, deployment))
         copy_of(region, deployment, blue, green).copy_sequences()
     except (CanceledError, ClusterError) as error:
-        logical_copy.limit_connections(*writer_of(region, blue), record["limits"])
+        logical_replication.set_connection_limits(*writer_of(region, blue), record["limits"])
         raise CanceledError(str(error)) from error
     notify(region, "RDS-EVENT-0312", id_of(deployment), **names_of(region, deployment))
     record["synced"] = True
@@ -147,14 +147,14 @@ def _check(region: RegionState, deployment: Deployment, blue: Cluster, green: Cl
         if states != {"available"}:
             raise CanceledError(f"{cluster['DBClusterIdentifier']} and its instances are not all available")
     copy = copy_of(region, deployment, blue, green)
-    behind = copy.behind()
+    behind = copy.lag_bytes()
     if behind is None:
-        raise CanceledError(copy.stopped_at() or "the green cluster does not follow the blue one")
+        raise CanceledError(copy.failure_reason() or "the green cluster does not follow the blue one")
     if behind > NEAR_BYTES:
         raise CanceledError(f"the green cluster is {behind >> 20} MB behind: wait until it has caught up")
-    if why := broken(copy.marks(), deployment["_lab"]["marks"]):
+    if why := broken(copy.unreplicated_fingerprints(), deployment["_lab"]["marks"]):
         raise CanceledError(why)
-    longest = logical_copy.longest_write(*writer_of(region, blue)) * region.clock.scale
+    longest = logical_replication.oldest_write_transaction_age(*writer_of(region, blue)) * region.clock.scale
     if longest > LONG_WRITE_LAB_SECONDS:
         raise CanceledError("a transaction has been writing to the blue cluster for more than a minute")
 
@@ -166,19 +166,21 @@ def _catch_up(
     region.publish_changes()  # Now the names lead nowhere. The limits keep out clients that know the ports.
     source = writer_of(region, blue)
     limits = deployment["_lab"]["switchover"]["limits"]
-    logical_copy.limit_connections(*source, dict.fromkeys(limits, 0))
+    logical_replication.set_connection_limits(*source, dict.fromkeys(limits, 0))
     for cluster in (blue, green):
         servers, writer = writer_of(region, cluster)
-        if not wait_until(lambda: not logical_copy.drop_clients(servers, writer), QUIET_SECONDS, 0.02):  # noqa: B023
+        if not wait_until(
+            lambda: not logical_replication.terminate_client_sessions(servers, writer), QUIET_SECONDS, 0.02
+        ):  # noqa: B023
             raise CanceledError(f"sessions of {cluster['DBClusterIdentifier']} could not be ended")
-    end, copy = logical_copy.position(*source), copy_of(region, deployment, blue, green)
+    end, copy = logical_replication.current_wal_lsn(*source), copy_of(region, deployment, blue, green)
 
     def caught_up() -> bool:
-        behind = copy.behind(end)
+        behind = copy.lag_bytes(end)
         return behind is not None and behind <= 0
 
     if not wait_until(caught_up, max(0.0, deadline - time.time()), 0.02):
-        why = copy.stopped_at()
+        why = copy.failure_reason()
         raise CanceledError(
             f"the green cluster did not catch up within the switchover timeout{': ' * bool(why)}{why}"
         )
@@ -222,7 +224,7 @@ def _tell_instances(region: RegionState, resource: str) -> None:
         return
     worker = worker_of(region, cluster)
     for instance in worker.instances(cluster):
-        worker.plane.apply(worker.spec(cluster, instance))
+        worker.plane.apply_parameters(worker.spec(cluster, instance))
     worker.publish(cluster)
 
 

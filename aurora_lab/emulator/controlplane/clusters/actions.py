@@ -65,7 +65,7 @@ from aurora_lab.emulator.controlplane.state.part import Actions
 from aurora_lab.emulator.controlplane.state.region_state import LOST, RECOVERABLE, RegionState
 from aurora_lab.emulator.controlplane.store import Document, picked
 from aurora_lab.emulator.endpoints import names
-from aurora_lab.emulator.runtime.ports import free_server_port, is_free
+from aurora_lab.emulator.runtime.ports import find_free_port, is_port_free
 
 CLUSTER_FILTERS: dict[str, Callable[[Cluster], Any]] = {
     "clone-group-id": lambda item: item.get("CloneGroupId"),
@@ -290,10 +290,10 @@ def _usual_port(region: RegionState, engine: Engine) -> int:
     """The port of a cluster that names none: its engine's or, if another program has that, a free one."""
     if engine.port is None:
         return region.default_port
-    if engine.port in region.router.ports() or is_free(region.router_address[0], engine.port):
+    if engine.port in region.router.ports() or is_port_free(region.router_address[0], engine.port):
         return engine.port
     others = [item["Port"] for item in region.store.view(CLUSTER).values() if engine_of(item) is engine]
-    return others[0] if others else free_server_port()
+    return others[0] if others else find_free_port()
 
 
 def listen(region: RegionState, port: int) -> None:
@@ -301,7 +301,7 @@ def listen(region: RegionState, port: int) -> None:
     host = region.router_address[0]
     if port == region.default_port or port in region.router.ports():
         return
-    if not is_free(host, port):
+    if not is_port_free(host, port):
         raise rules.bad_value(f"Port {port} is in use on this machine ({host}): choose another one.")
     region.router.listen(port)
 

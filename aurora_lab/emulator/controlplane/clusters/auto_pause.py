@@ -97,7 +97,7 @@ def rouse(region: RegionState, cluster: Cluster) -> None:
 def _finish_resuming(worker: ClusterWorker, there: list[Instance]) -> bool:
     for item in there:
         resource = item["DbiResourceId"]
-        running = worker.plane.running(resource)
+        running = worker.plane.is_running(resource)
         if pause_state(item) == PAUSED and running:
             # Another step has started it: a failover that needed it.
             _resume(worker, [item])
@@ -129,7 +129,7 @@ def _resume(worker: ClusterWorker, items: Iterable[Instance]) -> None:
     """Start to resume the paused instances among `items`."""
     region = worker.region
     for item in items:
-        if pause_state(item) == PAUSING and worker.plane.running(item["DbiResourceId"]):
+        if pause_state(item) == PAUSING and worker.plane.is_running(item["DbiResourceId"]):
             _change(worker, item, "RDS-EVENT-0371", _awake)
         else:
             region.update(INSTANCE, item["DBInstanceIdentifier"], partial(_begin_resuming, region))
@@ -215,7 +215,7 @@ def _may_pause(worker: ClusterWorker, cluster: Cluster, item: Instance) -> bool:
         return False
     if resource not in worker.serving():
         return False
-    if not worker.plane.running(resource) or worker.background.busy(resource):
+    if not worker.plane.is_running(resource) or worker.background.busy(resource):
         return False
     seconds = cluster.get("ServerlessV2ScalingConfiguration", {}).get("SecondsUntilAutoPause")
     return seconds is not None and worker.pauses.idle(item) >= seconds and not prevents(worker, cluster, item)

@@ -56,7 +56,7 @@ def shown(region: RegionState, cluster: Cluster) -> Mapping[str, Any]:
     found: dict[str, Any] = {
         "BacktrackConsumedChangeRecords": cluster.get("BacktrackConsumedChangeRecords", 0)
     }
-    if kept := region.plane_of(cluster).backup.archive.window():
+    if kept := region.plane_of(cluster).backup.archive.restore_window():
         begin = max(datetime.now(UTC).timestamp() - region.clock.real(seconds), kept[0] + _SHOWN_SECONDS)
         found["EarliestBacktrackTime"] = max(
             timestamp(datetime.fromtimestamp(begin, UTC)), cluster["ClusterCreateTime"]

@@ -24,7 +24,7 @@ from aurora_lab.emulator.controlplane.state.clock import timestamp
 from aurora_lab.emulator.controlplane.state.common import Filters, filtered, public
 from aurora_lab.emulator.controlplane.state.part import Actions
 from aurora_lab.emulator.controlplane.store import Document, Kind
-from aurora_lab.emulator.dataplane.types import ClusterError, Master
+from aurora_lab.emulator.dataplane.types import ClusterError, MasterUser
 from aurora_lab.emulator.runtime.base import ServerStartError
 
 BACKTRACK: Final = Kind[Document]("DBClusterBacktrack")
@@ -136,7 +136,7 @@ def backtrack(worker: ClusterWorker, cluster: Cluster) -> bool:
     worker.background.wait()
     if record is not None:
         try:
-            master = Master(cluster["MasterUsername"], cluster["_lab"]["master_password"])
+            master = MasterUser(cluster["MasterUsername"], cluster["_lab"]["master_password"])
             worker.plane.backtrack(record["_lab"]["until"], master, cluster.get("DatabaseName"))
         except (ClusterError, ServerStartError) as error:
             status = "failed"

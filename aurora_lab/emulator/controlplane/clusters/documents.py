@@ -247,7 +247,7 @@ def snapshot_is_due(region: RegionState, created: str, window: str, taken: Itera
 
 def window(region: RegionState, cluster: Cluster) -> tuple[float, float] | None:
     """The earliest and the latest moment, in seconds since the epoch; None before there is a backup."""
-    found = region.plane_of(cluster).backup.archive.window()
+    found = region.plane_of(cluster).backup.archive.restore_window()
     if found is None:
         return None
     earliest = max(found[0], earliest_moment(region, cluster))

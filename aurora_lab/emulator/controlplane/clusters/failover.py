@@ -21,7 +21,7 @@ from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTAN
 from aurora_lab.emulator.controlplane.state.events import notify
 from aurora_lab.emulator.controlplane.state.pauses import RESUMING, pause_state
 from aurora_lab.emulator.controlplane.state.region_state import RegionState, is_out
-from aurora_lab.emulator.dataplane.quorum import NoReadQuorumError
+from aurora_lab.emulator.dataplane.quorum_commit import NoReadQuorumError
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.runtime.base import ServerStartError, ToolError
 from aurora_lab.models.promotion import Candidate, promotion_order
@@ -51,7 +51,7 @@ def best_target(worker: ClusterWorker, cluster: Cluster, failed: list[str] | Non
         and not worker.background.busy(item["DbiResourceId"])
     ]
     known = [item for item in there if item["DBInstanceStatus"] == "available"]
-    found = [item for item in known if worker.plane.running(item["DbiResourceId"])]
+    found = [item for item in known if worker.plane.is_running(item["DbiResourceId"])]
     writer = worker.writer(cluster)
     if not found and writer is not None and pause_state(writer) == RESUMING:
         # All are about to resume: a requested failover starts them first.
@@ -115,7 +115,7 @@ def fail_over(worker: ClusterWorker, cluster: Cluster) -> bool:
                 worker.spec(cluster, old) if old else None,
                 planned=record["planned"],
                 # The target's own data may be too old to start from.
-                afresh=old is not None and is_out(region, old) and record["target"] in record["failed"],
+                reinitialize=old is not None and is_out(region, old) and record["target"] in record["failed"],
             )
         except NoReadQuorumError:
             raise  # Another target would not help. The worker reports the error, and tries again.
@@ -144,11 +144,11 @@ def _start_who_is_paused(worker: ClusterWorker, cluster: Cluster, old: Instance,
         for item in (old, target):
             resource = item["DbiResourceId"]
             resuming = pause_state(item) is not None and not is_out(worker.region, item)
-            if not resuming or worker.plane.running(resource):
+            if not resuming or worker.plane.is_running(resource):
                 continue
             if item is old:
                 worker.plane.start_writer(worker.spec(cluster, old))
-            elif worker.plane.running(old["DbiResourceId"]):
+            elif worker.plane.is_running(old["DbiResourceId"]):
                 worker.plane.start_reader(worker.spec(cluster, target), worker.spec(cluster, old))
             worker.watch(resource)
     except (ClusterError, ServerStartError, ToolError):
@@ -179,12 +179,12 @@ def _let_readers_follow(worker: ClusterWorker, cluster: Cluster, writer: Instanc
     readers = [
         worker.spec(cluster, item)
         for item in worker.readers(cluster)
-        if item["DBInstanceStatus"] == "available" and worker.plane.running(item["DbiResourceId"])
+        if item["DBInstanceStatus"] == "available" and worker.plane.is_running(item["DbiResourceId"])
     ]
-    following = worker.plane.announce(writer_spec, readers)
+    following = worker.plane.repoint_readers(writer_spec, readers)
     for reader in (each for each in readers if each.name not in following):
         try:
-            worker.plane.follow(reader, writer_spec)
+            worker.plane.repoint_reader(reader, writer_spec)
         except (ClusterError, ServerStartError, ToolError):
             # A reader that can't follow must not delay the cluster: its own step rebuilds it.
             log.exception("reader %s cannot follow", reader.identifier)
@@ -194,7 +194,7 @@ def _let_readers_follow(worker: ClusterWorker, cluster: Cluster, writer: Instanc
 
 def _begun(worker: ClusterWorker, cluster: Cluster) -> Instance | None:
     """The instance that was promoted by a failover that isn't finished yet."""
-    name = worker.plane.promoted()
+    name = worker.plane.promoted_successor()
     return next((item for item in worker.instances(cluster) if item["DbiResourceId"].lower() == name), None)
 
 

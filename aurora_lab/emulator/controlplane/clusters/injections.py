@@ -27,10 +27,10 @@ from time import time
 
 from aurora_lab.emulator.controlplane.controllers.worker import RETRY_SECONDS, Worker
 from aurora_lab.emulator.controlplane.resources.documents import Cluster
-from aurora_lab.emulator.dataplane.configuration import as_json
-from aurora_lab.emulator.dataplane.global_plane import Link
-from aurora_lab.emulator.dataplane.postgresql_plane import PostgreSqlPlane, postgresql
-from aurora_lab.emulator.dataplane.quorum import NAMES
+from aurora_lab.emulator.dataplane.configuration import format_json
+from aurora_lab.emulator.dataplane.postgresql_plane import PostgreSqlPlane, as_postgresql_plane
+from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
+from aurora_lab.emulator.dataplane.replication_link import ReplicationLink
 from aurora_lab.emulator.dataplane.types import ClusterError
 
 log = logging.getLogger(__name__)
@@ -72,12 +72,12 @@ class Injections:
         self._worker = worker
         self._thread: threading.Thread | None = None
         self._halted = threading.Event()
-        self._links: dict[str, tuple[str, Link]] = {}
+        self._links: dict[str, tuple[str, ReplicationLink]] = {}
         """For each node that is slowed: the writer whose log is held up, and the link that does it."""
 
     @property
     def _plane(self) -> PostgreSqlPlane:
-        return postgresql(self._worker.plane)  # An upgrade replaces it.
+        return as_postgresql_plane(self._worker.plane)  # An upgrade replaces it.
 
     def look(self) -> None:
         """Start the thread if there is a request or an injection. For the worker's own thread."""
@@ -125,7 +125,7 @@ class Injections:
                 over = not injection.lasts()
                 wanted = None if over or halted else injection
                 with suppress(ClusterError):  # A server that doesn't answer is asked again in the next pass.
-                    if target in NAMES:
+                    if target in NODE_NAMES:
                         self._on_node(target, wanted)
                     else:
                         self._on_reader(cluster, target, wanted)
@@ -151,7 +151,7 @@ class Injections:
         self._write(active)
         names = {resource.lower(): name for resource, name in self._worker.names().items()}
         hit = ", ".join(
-            f"storage node {each}" if each in NAMES else names.get(each, each) for each in targets
+            f"storage node {each}" if each in NODE_NAMES else names.get(each, each) for each in targets
         )
         fault = "a failure" if asked["delay_ms"] is None else "congestion"
         self._worker.tell(f"A query has injected {fault} into {hit}: {percentage:g} % for {seconds} s.")
@@ -159,26 +159,28 @@ class Injections:
     def _on_reader(self, cluster: Cluster, name: str, injection: Injection | None) -> None:
         """A reader that is being started, promoted or led to a new writer has to apply log, and is spared."""
         worker, servers = self._worker, self._plane.servers
-        settled = cluster["Status"] == "available" and servers.open_writer() is not None
+        settled = cluster["Status"] == "available" and servers.active_writer() is not None
         serves = any(each.lower() == name and not worker.background.busy(each) for each in worker.serving())
         blocked = injection is not None and injection.hold() > 0 and settled and serves
         if servers.find(name) is not None:
-            servers.sessions.rows(name, _PAUSE if blocked else _RESUME, seconds=1.0)
+            servers.sessions.query(name, _PAUSE if blocked else _RESUME, seconds=1.0)
 
     def _on_node(self, node: str, injection: Injection | None) -> None:
         plane = self._plane
         hangs = injection is not None and injection.delay_ms is None and injection.percentage == 100
-        changed = plane.nodes.inject(node, hangs)
-        writer = plane.servers.open_writer() if injection is not None and not hangs else None
+        changed = plane.nodes.set_injected_pause(node, hangs)
+        writer = plane.servers.active_writer() if injection is not None and not hangs else None
         if node in self._links and self._links[node][0] != writer:
-            plane.nodes.divert(node, self._links[node][0], None)
+            plane.nodes.override_wal_source(node, self._links[node][0], None)
             self._links.pop(node)[1].close()
         if injection is not None and writer is not None:
             if node not in self._links:
-                link = Link(plane.servers.runtime.own_address(), lambda: plane.servers.address(writer), 0.0)
+                link = ReplicationLink(
+                    plane.servers.runtime.region_host(), lambda: plane.servers.address(writer), 0.0
+                )
                 self._links[node] = writer, link
-                plane.nodes.divert(node, writer, link.address)
-            self._links[node][1].hold = injection.hold
+                plane.nodes.override_wal_source(node, writer, link.address)
+            self._links[node][1].extra_delay = injection.hold
         if changed:
             self._worker.look_after_volume()
 
@@ -195,7 +197,7 @@ class Injections:
     def _write(self, active: Mapping[str, Injection]) -> None:
         file = self._plane.layout.injections / _ACTIVE
         if active:
-            text = as_json({target: asdict(injection) for target, injection in active.items()})
+            text = format_json({target: asdict(injection) for target, injection in active.items()})
             self._plane.servers.runtime.write(file, text, flush=True)
         else:
             file.unlink(missing_ok=True)

@@ -40,7 +40,7 @@ from aurora_lab.emulator.controlplane.state.global_databases import global_of
 from aurora_lab.emulator.controlplane.state.part import Actions
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document
-from aurora_lab.emulator.runtime.versions import number
+from aurora_lab.emulator.runtime.versions import parse_version
 
 
 def is_open(window: str, now: datetime) -> bool:
@@ -202,7 +202,9 @@ def _next_minor(region: RegionState, cluster: Cluster) -> str | None:
     """The newest version that needs no major upgrade; None if the cluster has it."""
     has = cluster["EngineVersion"]
     later = [
-        each for each in region.engines.versions() if major(each) == major(has) and number(each) > number(has)
+        each
+        for each in region.engines.versions()
+        if major(each) == major(has) and parse_version(each) > parse_version(has)
     ]
     return later[-1] if later and global_of(region, cluster) is None else None
 

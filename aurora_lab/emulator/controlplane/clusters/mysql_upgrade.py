@@ -7,11 +7,11 @@ from pathlib import Path
 from aurora_lab.emulator.controlplane.clusters.steps import Upgrade
 from aurora_lab.emulator.controlplane.resources.documents import Cluster, Instance
 from aurora_lab.emulator.controlplane.strict_mode import ADVICE, sets_sql_mode
-from aurora_lab.emulator.dataplane.mysql import upgrading
+from aurora_lab.emulator.dataplane.mysql import major_upgrade
 from aurora_lab.emulator.dataplane.mysql.plane import MySqlPlane
-from aurora_lab.emulator.dataplane.upgrading import lack_of_room
+from aurora_lab.emulator.dataplane.upgrade_checks import check_disk_space
 from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime
-from aurora_lab.emulator.runtime.mysql.versions import EARLIER
+from aurora_lab.emulator.runtime.mysql.versions import LEGACY_VERSION
 
 
 class MySqlUpgrade(Upgrade):
@@ -28,17 +28,24 @@ class MySqlUpgrade(Upgrade):
 
     def obstacles(self, cluster: Cluster, writer: Instance) -> list[str]:  # noqa: ARG002 - no parameter is in the way
         servers, name = self._plane.servers, writer["DbiResourceId"].lower()
-        return [*upgrading.obstacles(servers, name), *lack_of_room(servers, servers.data(name))]
+        return [
+            *major_upgrade.run_upgrade_prechecks(servers, name),
+            *check_disk_space(servers, servers.data_directory(name)),
+        ]
 
     def check_minor(self, writer: Instance) -> None:  # noqa: ARG002 - nothing is in the way
         """Warn a cluster of the one version that is strict by default."""
         cluster = self.worker.current()
-        if cluster and cluster["EngineVersion"] == EARLIER and not sets_sql_mode(self.worker.region, cluster):
-            self.worker.tell(f"Unlike {EARLIER}, the new version isn't strict: {ADVICE}")
+        if (
+            cluster
+            and cluster["EngineVersion"] == LEGACY_VERSION
+            and not sets_sql_mode(self.worker.region, cluster)
+        ):
+            self.worker.tell(f"Unlike {LEGACY_VERSION}, the new version isn't strict: {ADVICE}")
 
     def prepare(self) -> Path:
-        MySqlRuntime(self.asked["to"]).plugins  # noqa: B018 - fetches the programs, before the downtime
-        return upgrading.prepare(self._plane.servers)
+        MySqlRuntime(self.asked["to"]).plugin_folder  # noqa: B018 - fetches the programs, before the downtime
+        return major_upgrade.prepare_upgrade_folder(self._plane.servers)
 
     def convert(self, cluster: Cluster, resource: str, prepared: Path) -> None:
         # As on AWS, the whole cluster is offline.
@@ -46,7 +53,7 @@ class MySqlUpgrade(Upgrade):
             self.worker.set_serving(instance["DbiResourceId"], False)
         self.stop_writer(cluster, resource)
         log = self.log(resource, "upgrade-server.log")
-        upgrading.upgrade(self._plane.servers, MySqlRuntime(self.asked["to"]), prepared, log)
+        major_upgrade.create_upgraded_copy(self._plane.servers, MySqlRuntime(self.asked["to"]), prepared, log)
 
     def take_over(self) -> None:
-        upgrading.take_over(self._plane.servers, self._plane.backup)
+        major_upgrade.activate_upgraded_copy(self._plane.servers, self._plane.backup)

@@ -41,7 +41,7 @@ from aurora_lab.emulator.controlplane.state.keys import name_key, require_key
 from aurora_lab.emulator.controlplane.state.part import Actions
 from aurora_lab.emulator.controlplane.state.region_state import LOST, RegionState
 from aurora_lab.emulator.controlplane.store import Document
-from aurora_lab.emulator.runtime.versions import number
+from aurora_lab.emulator.runtime.versions import parse_version
 
 FULL_COPY, CLONE = "full-copy", "copy-on-write"
 MOST_CLONES = 15
@@ -183,7 +183,7 @@ class RestoreActions(Actions):
             # A past moment is in the backup within a second or two; the restore waits for that.
             latest = datetime.now(UTC).timestamp()
         else:
-            found = region.part(SnapshotKeeper).archive(source["DbClusterResourceId"]).window()
+            found = region.part(SnapshotKeeper).archive(source["DbClusterResourceId"]).restore_window()
             latest = found[1] if found else 0.0
         if found is None or not found[0] <= until <= latest:
             raise aws_error(
@@ -227,7 +227,7 @@ def _version(region: RegionState, has: str, asked: str | None) -> str:
     if asked in (None, has, major(has)):
         return engine.present(region.engines, has)
     engine.require("another version", f"Another engine version than {has}, which the data has,")
-    if major(asked) != major(has) or number(asked) <= number(has):
+    if major(asked) != major(has) or parse_version(asked) <= parse_version(has):
         raise rules.bad_combination(
             f"What is restored has engine version {has}. The new cluster can have that or a later {major(has)}; "
             "to another major version, upgrade it afterwards."

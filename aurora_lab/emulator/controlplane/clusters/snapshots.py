@@ -51,8 +51,9 @@ from aurora_lab.emulator.controlplane.state.events import notify
 from aurora_lab.emulator.controlplane.state.keys import name_key, require_key
 from aurora_lab.emulator.controlplane.state.part import Actions
 from aurora_lab.emulator.controlplane.state.region_state import RegionState, is_down
-from aurora_lab.emulator.dataplane.archive import Archive, BackupError, copy_image
+from aurora_lab.emulator.dataplane.images import BackupError, copy_image
 from aurora_lab.emulator.dataplane.types import ClusterError
+from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
 
 
 class SnapshotActions(Actions):
@@ -253,7 +254,7 @@ class SnapshotKeeper(Keeper[ClusterSnapshot]):
     kind = OF_CLUSTERS
     images = "snapshots"
 
-    def archive(self, resource_id: str) -> Archive:
+    def archive(self, resource_id: str) -> BackupArchive:
         """The backup of a deleted cluster."""
         folder = self.region.home.bucket / "backups" / resource_id.lower()
         retained = self.region.store.get(RETAINED_BACKUP, resource_id)
@@ -296,13 +297,13 @@ class SnapshotKeeper(Keeper[ClusterSnapshot]):
         plane, name = self.region.plane_of(cluster), snapshot["DBClusterSnapshotIdentifier"]
         if snapshot["SnapshotType"] == "automated":
             if cluster["Status"] == "stopped":  # Its worker doesn't maintain the backup.
-                plane.backup.take(None)
-            if plane.backup.archive.contents().latest >= snapshot["_lab"]["at"]:
+                plane.backup.archive_commits(None)
+            if plane.backup.archive.manifest().latest >= snapshot["_lab"]["at"]:
                 self.settle(snapshot)
                 notify(self.region, "RDS-EVENT-0169", name)
             return
         self.region.runtime.make_folder(self.folder(snapshot).parent)
-        plane.export(self.folder(snapshot))
+        plane.export_image(self.folder(snapshot))
         self.settle(snapshot)
         notify(self.region, "RDS-EVENT-0075", name)
         self.region.wake(cluster["DBClusterIdentifier"])
@@ -327,13 +328,13 @@ class SnapshotKeeper(Keeper[ClusterSnapshot]):
         if snapshot["SnapshotType"] != "automated":
             copy_image(runtime, self.folder(snapshot), target)
         elif (cluster := find_cluster(self.region.store, snapshot["DbClusterResourceId"])) is not None:
-            self.region.plane_of(cluster).export(target, at)
+            self.region.plane_of(cluster).export_image(target, at)
         else:
-            self.archive(snapshot["DbClusterResourceId"]).export(target, at)
+            self.archive(snapshot["DbClusterResourceId"]).export_image(target, at)
 
     def _tend_automated(self, cluster: Cluster) -> None:
         region, resource = self.region, cluster["DbClusterResourceId"]
-        window = region.plane_of(cluster).backup.archive.window()
+        window = region.plane_of(cluster).backup.archive.restore_window()
         taken = [item["_lab"]["at"] for item in self.automated_of(resource)]
         self.forget_automated(resource, max(window[0] if window else 0.0, earliest_moment(region, cluster)))
         created, daily = cluster["ClusterCreateTime"], cluster["PreferredBackupWindow"]

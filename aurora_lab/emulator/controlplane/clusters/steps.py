@@ -48,22 +48,28 @@ from aurora_lab.emulator.controlplane.state.events import notify
 from aurora_lab.emulator.controlplane.state.pauses import asleep, pause_state
 from aurora_lab.emulator.controlplane.state.region_state import LOST, is_out, nodes_of, outages
 from aurora_lab.emulator.controlplane.store import Document
-from aurora_lab.emulator.dataplane import upgrading
-from aurora_lab.emulator.dataplane.archive import BackupError, shrinking_message
+from aurora_lab.emulator.dataplane import upgrade_checks, upgrading
 from aurora_lab.emulator.dataplane.connections import WRONG_PASSWORD
-from aurora_lab.emulator.dataplane.layout import data_version
-from aurora_lab.emulator.dataplane.postgresql_plane import postgresql
+from aurora_lab.emulator.dataplane.images import BackupError
+from aurora_lab.emulator.dataplane.layout import volume_major_version
+from aurora_lab.emulator.dataplane.postgresql_plane import as_postgresql_plane
 from aurora_lab.emulator.dataplane.types import (
     ClusterError,
-    Master,
+    MasterUser,
     NotReachableError,
     ParameterError,
-    Source,
+    RestoreSource,
 )
-from aurora_lab.emulator.dataplane.upgrading import lack_of_room, logical_slots, obstacles, sorted_by_icu
-from aurora_lab.emulator.dataplane.volume import begin_again
+from aurora_lab.emulator.dataplane.upgrade_checks import (
+    check_disk_space,
+    find_icu_usage,
+    find_upgrade_blockers,
+    list_logical_slots,
+)
+from aurora_lab.emulator.dataplane.volume import reset_bootstrap_record
+from aurora_lab.emulator.dataplane.wal_archive import format_shrink_message
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerStartError, ToolError
-from aurora_lab.emulator.runtime.unwanted import ended_if
+from aurora_lab.emulator.runtime.cancellation import cancel_when
 
 log = logging.getLogger(__name__)
 GIVEN_UP = ("failed", "incompatible-restore")
@@ -127,7 +133,7 @@ def _modify_cluster(worker: ClusterWorker, cluster: Cluster) -> bool:
     writer = worker.writer(cluster)
     password = cluster["_lab"].get("new_password")
     set_now = False
-    if password is not None and writer is not None and worker.plane.running(writer["DbiResourceId"]):
+    if password is not None and writer is not None and worker.plane.is_running(writer["DbiResourceId"]):
         set_now = True
         try:
             worker.plane.set_password(writer["DbiResourceId"], cluster["MasterUsername"], password)
@@ -162,7 +168,7 @@ def _late_password(worker: ClusterWorker, cluster: Cluster) -> bool:
     writer = worker.writer(cluster)
     if writer is None or writer["DBInstanceStatus"] != "available":
         return False
-    if not worker.plane.running(writer["DbiResourceId"]):
+    if not worker.plane.is_running(writer["DbiResourceId"]):
         return False
     return _modify_cluster(worker, cluster)
 
@@ -188,7 +194,7 @@ def _revive_writer(worker: ClusterWorker, cluster: Cluster) -> bool:
     # Other steps for an instance in an AZ that is down have to wait until the AZ is back.
     judged = COMING if out else {"available"}
     resource = writer["DbiResourceId"]
-    running = worker.plane.running(resource)
+    running = worker.plane.is_running(resource)
     well = running and resource in worker.started and not worker.unresponsive(writer["DbiResourceId"])
     if well or writer["DBInstanceStatus"] not in judged:
         return False
@@ -257,11 +263,11 @@ def _begin_reader_step(
 ) -> bool:
     """Run a reader's step beside the others, if there is a writer to follow and something to do."""
     resource = instance["DbiResourceId"]
-    there = worker.plane.running(resource) and resource in worker.started
+    there = worker.plane.is_running(resource) and resource in worker.started
     if step is _revive_reader and (there or asleep(instance)):
         return False
     writer = worker.writer(cluster)
-    if writer is None or not worker.plane.running(writer["DbiResourceId"]):
+    if writer is None or not worker.plane.is_running(writer["DbiResourceId"]):
         return False
 
     def run() -> None:
@@ -300,8 +306,10 @@ def _create(worker: ClusterWorker, cluster: Cluster, instance: Instance) -> bool
         start_instance(worker, cluster, instance, "RDS-EVENT-0005", "RDS-EVENT-0385")
     except NotReachableError as error:
         if WRONG_PASSWORD in str(error) and not _is_reader(cluster, instance):
-            master = Master(cluster["MasterUsername"], cluster["_lab"]["master_password"])
-            begin_again(postgresql(worker.plane).servers, master, cluster.get("DatabaseName"))
+            master = MasterUser(cluster["MasterUsername"], cluster["_lab"]["master_password"])
+            reset_bootstrap_record(
+                as_postgresql_plane(worker.plane).servers, master, cluster.get("DatabaseName")
+            )
         raise
     if not _is_reader(cluster, instance) and "new_password" in cluster["_lab"]:
         _modify_cluster(worker, cluster)
@@ -312,7 +320,7 @@ def _restart_instance(worker: ClusterWorker, cluster: Cluster, instance: Instanc
     resource = instance["DbiResourceId"]
     if instance["_lab"].get("restart"):
         worker.set_serving(resource, False)
-        if worker.plane.running(resource):
+        if worker.plane.is_running(resource):
             worker.plane.stop(resource)
         notify(worker.region, "RDS-EVENT-0004", instance["DBInstanceIdentifier"])
         worker.region.update(
@@ -351,7 +359,7 @@ def _parameters(worker: ClusterWorker, cluster: Cluster) -> bool:
         waiting, failed = private.get("waiting_for_restart", False), private.get("parameters_failed", False)
         if parameters != private.get("parameters"):
             try:
-                waiting, failed = bool(worker.plane.apply(spec)), False
+                waiting, failed = bool(worker.plane.apply_parameters(spec)), False
             except ParameterError:
                 log.exception("parameters of %s were not applied", instance["DBInstanceIdentifier"])
                 failed = True
@@ -446,7 +454,7 @@ def empty(worker: ClusterWorker, cluster: Cluster) -> bool:
     if any(worker.background.busy(item["DbiResourceId"]) for item in there):
         return False
     # If a failover was not finished, the promoted instance has the volume.
-    promoted = worker.plane.promoted()
+    promoted = worker.plane.promoted_successor()
     names = [item["DBInstanceIdentifier"] for item in there if item["DbiResourceId"].lower() == promoted]
     if names and names[0] != cluster["_lab"]["writer"]:
         worker.change_cluster(lambda item: item["_lab"].update({"writer": names[0]}))
@@ -462,14 +470,14 @@ def delete_instance(worker: ClusterWorker, cluster: Cluster, instance: Instance)
     stays = cluster["Status"] not in LOST
     # If an instance is deleted before it was created, it never opened the volume, and readers would wait for
     # it: the next instance opens the volume.
-    opened = "booted_at" in instance["_lab"] or worker.plane.running(resource)
+    opened = "booted_at" in instance["_lab"] or worker.plane.is_running(resource)
     if stays and opened and is_writer and any(item["DBInstanceStatus"] != "deleting" for item in others):
         target = best_target(worker, cluster)
         if cluster["Status"] != "available":
             return False
         if target is None:
             # Its readers may wait for it, because an upgrade was canceled or it died.
-            if worker.plane.running(resource) or is_out(worker.region, instance):
+            if worker.plane.is_running(resource) or is_out(worker.region, instance):
                 return False
             start_instance(worker, cluster, instance)
         else:
@@ -562,7 +570,7 @@ def _change_version(
             raise NotUpgradedError("the Availability Zone of its writer is out")
         if worker.unresponsive(writer["DbiResourceId"]):
             worker.plane.kill(writer["DbiResourceId"])
-        if not worker.plane.running(writer["DbiResourceId"]):
+        if not worker.plane.is_running(writer["DbiResourceId"]):
             # The writer or the region has died: `pg_upgrade` needs a server that was stopped cleanly.
             start_instance(worker, cluster, writer)
             return True
@@ -585,8 +593,10 @@ def _change_version(
     _note_version(worker, cluster, asked)
     worker.renew_plane()
     way.take_over()
-    if major(asked["to"]) != major(asked["from"]) and (window := worker.plane.backup.archive.window()):
-        worker.tell(shrinking_message(window[0], "the backup starts over with a new major version"))
+    if major(asked["to"]) != major(asked["from"]) and (
+        window := worker.plane.backup.archive.restore_window()
+    ):
+        worker.tell(format_shrink_message(window[0], "the backup starts over with a new major version"))
     return True
 
 
@@ -600,14 +610,14 @@ class Upgrade:
 
     def is_made(self) -> bool:
         """Whether there is a volume of the new major version."""
-        return data_version(self.worker.plane.layout.folder) == major(self.asked["to"])
+        return volume_major_version(self.worker.plane.layout.folder) == major(self.asked["to"])
 
     def obstacles(self, cluster: Cluster, writer: Instance) -> list[str]:
         """What is in the way of a major upgrade, in sentences that say what to do."""
         worker, asked = self.worker, self.asked
-        servers, resource = postgresql(worker.plane).servers, writer["DbiResourceId"].lower()
-        found = obstacles(servers, resource)
-        if slots := logical_slots(servers, resource):
+        servers, resource = as_postgresql_plane(worker.plane).servers, writer["DbiResourceId"].lower()
+        found = find_upgrade_blockers(servers, resource)
+        if slots := list_logical_slots(servers, resource):
             groups: list[DBParameterGroupStatus] = [{"DBParameterGroupName": asked["groups"]["instance"]}]
             # Parameters that wait for a reboot take effect, too.
             starting: InstancePrivate = {**writer["_lab"], "booted_at": worker.region.now()}
@@ -622,44 +632,48 @@ class Upgrade:
                     f"there are logical replication slots ({', '.join(slots)}): drop them, or name a "
                     "DBClusterParameterGroupName of the new version that has rds.logical_replication set to 1"
                 )
-        if not worker.region.engines.of(asked["to"]).template.facts().icu:
-            found += sorted_by_icu(servers, resource)
-        if upgrading.has_postgis(servers, upgrading.extensions_of(servers, resource)):
-            found += upgrading.lack_of_postgis(servers, worker.region.engines.of(asked["to"]).runtime)
-        return found + lack_of_room(servers, servers.layout.data(resource))
+        if not worker.region.engines.of(asked["to"]).template.metadata().has_icu:
+            found += find_icu_usage(servers, resource)
+        if upgrade_checks.uses_lab_postgis(servers, upgrade_checks.list_extensions(servers, resource)):
+            found += upgrade_checks.try_fetch_postgis(servers, worker.region.engines.of(asked["to"]).runtime)
+        return found + check_disk_space(servers, servers.layout.data_dir(resource))
 
     def check_minor(self, writer: Instance) -> None:
         """Check that the new version has all collations. Raises NotUpgradedError, NotReachableError."""
         worker, version, resource = self.worker, self.asked["to"], writer["DbiResourceId"]
-        if worker.region.engines.of(version).template.facts().icu or not worker.plane.running(resource):
+        if worker.region.engines.of(version).template.metadata().has_icu or not worker.plane.is_running(
+            resource
+        ):
             return
-        if found := sorted_by_icu(postgresql(worker.plane).servers, resource.lower()):
+        if found := find_icu_usage(as_postgresql_plane(worker.plane).servers, resource.lower()):
             raise NotUpgradedError(f"{'; '.join(found)}, and the lab's PostgreSQL {version} has none")
 
     def prepare(self) -> Path:
         """Do what needs no downtime. Returns the new data directory, in a folder of its own."""
         engine = self.worker.region.engines.of(self.asked["to"])
-        engine.template.ensure()  # It has the server settings, which should not be looked up during the downtime.
-        return upgrading.prepare(postgresql(self.worker.plane).servers, engine.runtime)
+        engine.template.ensure_data_dir()  # It has the server settings, which should not be looked up during the downtime.
+        return upgrading.create_target_data_dir(
+            as_postgresql_plane(self.worker.plane).servers, engine.runtime
+        )
 
     def convert(self, cluster: Cluster, resource: str, prepared: Path) -> None:
         """Make the new version's volume; only for that, the writer stops."""
         worker = self.worker
         servers, runtime = (
-            postgresql(worker.plane).servers,
+            as_postgresql_plane(worker.plane).servers,
             worker.region.engines.of(self.asked["to"]).runtime,
         )
         logs, called_off = _logs(worker, resource), partial(_called_off, worker)
-        extensions = upgrading.extensions_of(servers, resource.lower())
+        extensions = upgrade_checks.list_extensions(servers, resource.lower())
         self.stop_writer(cluster, resource)
-        upgrading.upgrade(
-            servers, runtime, prepared, resource.lower(), logs, called_off=called_off, extensions=extensions
+        upgrading.run_pg_upgrade(
+            servers, runtime, prepared, resource.lower(), logs, is_canceled=called_off, extensions=extensions
         )
 
     def take_over(self) -> None:
         """Let the new version's plane use that volume, if there is one."""
-        plane = postgresql(self.worker.plane)
-        upgrading.take_over(plane.servers, plane.nodes, plane.backup)
+        plane = as_postgresql_plane(self.worker.plane)
+        upgrading.switch_to_upgraded_volume(plane.servers, plane.nodes, plane.backup)
 
     def stop_writer(self, cluster: Cluster, resource: str) -> None:
         # If the region is killed from now on, the prepared folder is found half full.
@@ -807,7 +821,7 @@ def _end(worker: ClusterWorker, cluster: Cluster, asked: Document) -> None:
 
 
 def _logs(worker: ClusterWorker, resource: str) -> Path:
-    return worker.plane.layout.side(resource.lower()) / upgrading.UPGRADE_LOGS
+    return worker.plane.layout.state_dir(resource.lower()) / upgrading.UPGRADE_LOGS_DIR
 
 
 # The creation of a cluster's volume, empty or from a backup, and its removal.
@@ -844,13 +858,13 @@ def create_volume(worker: ClusterWorker, cluster: Cluster) -> bool:
 
 
 def _fill(worker: ClusterWorker, cluster: Cluster, restore: Document | None) -> None:
-    master = Master(cluster["MasterUsername"], cluster["_lab"]["master_password"])
+    master = MasterUser(cluster["MasterUsername"], cluster["_lab"]["master_password"])
     if restore is None:
         worker.plane.create_volume(master, cluster.get("DatabaseName"))
     else:
         image, until = _image(worker, cluster, restore)
-        source = Source(image, until, clone=bool(restore.get("clone")))
-        with ended_if(partial(_is_deleting, worker), worker.plane.abandon):
+        source = RestoreSource(image, until, clone=bool(restore.get("clone")))
+        with cancel_when(partial(_is_deleting, worker), worker.plane.abort_operation):
             worker.plane.restore_volume(source, master, cluster.get("DatabaseName"))
 
 
@@ -877,12 +891,14 @@ def delete_cluster(worker: ClusterWorker, cluster: Cluster) -> bool:
         if uses and not _restores(worker).with_name(other["DbClusterResourceId"].lower()).exists():
             return False
     # A cluster whose restore was ended has no backup yet.
-    keep = bool(cluster["_lab"].get("keep_backup")) and worker.plane.backup.archive.window() is not None
+    keep = (
+        bool(cluster["_lab"].get("keep_backup")) and worker.plane.backup.archive.restore_window() is not None
+    )
     retained = None
     if keep:
         # Back up the commits since the last check; without a read quorum, the backup ends there.
         with suppress(ClusterError, OSError):
-            worker.plane.backup.take(None)
+            worker.plane.backup.archive_commits(None)
         retained = new_retained(region, cluster)
     worker.plane.delete(keep_backup=keep)
     region.runtime.remove_tree(_restores(worker))
@@ -945,9 +961,9 @@ def _image(worker: ClusterWorker, cluster: Cluster, restore: Document) -> tuple[
     target = _restores(worker)
     region.runtime.make_folder(target.parent)
     if (source := find_cluster(region.store, restore["resource"])) is not None:
-        region.plane_of(source).export(target, until)
+        region.plane_of(source).export_image(target, until)
         return target, until
-    region.part(SnapshotKeeper).archive(restore["resource"]).export(target, until)
+    region.part(SnapshotKeeper).archive(restore["resource"]).export_image(target, until)
     log.info("%s is restored from the backup of a deleted cluster", cluster["DBClusterIdentifier"])
     return target, until
 
@@ -956,4 +972,4 @@ def _apply_outages(worker: ClusterWorker) -> None:
     """Apply AZ outages to a new cluster's storage nodes."""
     for zone, action in outages(worker.region).items():
         for node in nodes_of(zone):
-            worker.plane.nodes.fault(node, action)
+            worker.plane.nodes.inject_fault(node, action)

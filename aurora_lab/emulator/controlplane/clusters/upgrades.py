@@ -20,7 +20,7 @@ from aurora_lab.emulator.controlplane.state.events import notify
 from aurora_lab.emulator.controlplane.state.global_databases import global_of
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document
-from aurora_lab.emulator.runtime.versions import number
+from aurora_lab.emulator.runtime.versions import parse_version
 
 GROUPS = ("DBClusterParameterGroupName", "DBInstanceParameterGroupName")
 """The parameters that name the new major version's parameter groups."""
@@ -42,7 +42,7 @@ def wanted_version(region: RegionState, cluster: Cluster, asked: dict[str, Any])
         return None
     engine = engine_of(cluster)
     target = engine.installed(region.engines, version)
-    if number(target) < number(has):
+    if parse_version(target) < parse_version(has):
         raise rules.bad_combination(f"Cannot upgrade {engine.name} from {has} to {target}")
     return target if target != has else None  # a version may have several names
 
@@ -59,7 +59,7 @@ def check(region: RegionState, cluster: Cluster, target: str, asked: dict[str, A
     if not members(region, cluster):
         raise aws_error("InvalidDBClusterStateFault", f"DB cluster {name} has no DB instance to upgrade.")
     green = green_version(region, cluster)
-    if green is not None and number(target) > number(green):
+    if green is not None and parse_version(target) > parse_version(green):
         raise aws_error(
             "InvalidDBClusterStateFault",
             f"DB cluster {name} is the blue one of a blue/green deployment, and can't have a higher engine version "

@@ -72,8 +72,9 @@ from aurora_lab.emulator.controlplane.state.pauses import pause_state
 from aurora_lab.emulator.controlplane.state.region_state import INACCESSIBLE, RECOVERABLE, RegionState
 from aurora_lab.emulator.controlplane.state.subscriptions import with_workers
 from aurora_lab.emulator.controlplane.store import thawed
-from aurora_lab.emulator.dataplane.layout import is_storage
-from aurora_lab.emulator.dataplane.plane import ClusterPlane, Pulse
+from aurora_lab.emulator.dataplane.health_check import WalSample
+from aurora_lab.emulator.dataplane.layout import is_storage_server
+from aurora_lab.emulator.dataplane.plane import ClusterPlane
 from aurora_lab.emulator.dataplane.types import InstanceSpec, Measurement, TopologyRow
 from aurora_lab.emulator.runtime.base import ServerStartError
 
@@ -154,7 +155,7 @@ class ClusterWorker(Worker[Cluster]):
     def spec(self, cluster: Cluster, instance: Instance) -> InstanceSpec:
         """The data plane's description of an instance."""
         region = self.region
-        if is_storage(instance["DbiResourceId"]):
+        if is_storage_server(instance["DbiResourceId"]):
             return InstanceSpec(
                 instance["DbiResourceId"], instance["DbiResourceId"], instance["_lab"]["port"]
             )
@@ -167,7 +168,7 @@ class ClusterWorker(Worker[Cluster]):
                 effective_parameters(
                     region.store,
                     region.catalogue_of(cluster),
-                    *as_booted(cluster, instance, self.plane.running),
+                    *as_booted(cluster, instance, self.plane.is_running),
                 ),
             ),
         )
@@ -191,10 +192,10 @@ class ClusterWorker(Worker[Cluster]):
         if resource not in self.started or self.background.busy(resource):
             return resource in self.serving()
         writer = self.writer(cluster) if cluster is not None else None
-        there = writer is not None and self.plane.running(writer["DbiResourceId"])
+        there = writer is not None and self.plane.is_running(writer["DbiResourceId"])
         if not found.stuck or writer is None or not there or self.silent(writer["DbiResourceId"]):
             self._alone_since.pop(resource, None)
-            return (found.lag_ms or 0.0) < self.plane.stale_ms
+            return (found.lag_ms or 0.0) < self.plane.max_replica_lag_ms
         if monotonic() - self._alone_since.setdefault(resource, monotonic()) < FOLLOW_SECONDS:
             return resource in self.serving()
         del self._alone_since[resource]
@@ -210,8 +211,8 @@ class ClusterWorker(Worker[Cluster]):
         instances = self.instances(charge)
         waits = any(item["PendingModifiedValues"] for item in self.documents(charge))
         special = waits or membership(charge) is not None or any(map(is_serverless, instances))
-        pulse = self.plane.pulse()
-        complete = pulse is not None and self.plane.nodes.complete(pulse)
+        pulse = self.plane.last_wal_sample()
+        complete = pulse is not None and self.plane.nodes.are_all_streaming(pulse)
         return charge["Status"] == "available" and complete and not special
 
     def sample(self, charge: Cluster, instances: list[Instance]) -> None:
@@ -238,7 +239,7 @@ class ClusterWorker(Worker[Cluster]):
             if item["DBInstanceStatus"] not in ("creating", "deleting")
             or item["DBInstanceIdentifier"] == writer
         ]
-        self.plane.publish(rows)
+        self.plane.publish_topology(rows)
 
     def tell(self, message: str, category: str = "notification") -> None:
         """Add an event of the lab's own about the cluster: AWS has none about storage nodes."""
@@ -301,18 +302,18 @@ class VolumeCare:
         self._worker = worker
         self._next_count = self._next_sample = 0.0
         self._begun = -math.inf
-        self._done: dict[str, Pulse | None] = {}
+        self._done: dict[str, WalSample | None] = {}
         """The writer's figures at the start of each step's last successful run."""
 
     def when_due(self, quiet: bool = False) -> None:
         """Check the volume if its writer reports something new, or has not been heard."""
         worker = self._worker
-        pulse, archive = worker.plane.pulse(), worker.plane.backup.archive
+        pulse, archive = worker.plane.last_wal_sample(), worker.plane.backup.archive
         settled = pulse is not None and all(self._done.get(step) == pulse for step in BESIDE)
         if (
             pulse is None
             or not settled
-            or not worker.plane.nodes.complete(pulse)
+            or not worker.plane.nodes.are_all_streaming(pulse)
             or monotonic() - self._begun > (QUIET_AGAIN_SECONDS if quiet else AGAIN_SECONDS)
         ):
             self.begin()
@@ -320,7 +321,7 @@ class VolumeCare:
         # All commits acknowledged so far are in the backup. Using it may take a while.
         if archive.lock.acquire(blocking=False):
             try:
-                archive.note_nothing_new(pulse.at)
+                archive.extend_restore_window(pulse.at)
             finally:
                 archive.lock.release()
         self._sample(datetime.fromtimestamp(pulse.at, UTC))
@@ -334,7 +335,7 @@ class VolumeCare:
                 self._worker.background.start(step, partial(self._do, step, look))
 
     def _do(self, step: str, look: Callable[[], bool]) -> None:
-        pulse = self._worker.plane.pulse()
+        pulse = self._worker.plane.last_wal_sample()
         self._done[step] = pulse if look() else None
 
     def until_prune(self) -> float:
@@ -344,7 +345,7 @@ class VolumeCare:
         if not archive.lock.acquire(blocking=False):
             return 1.0  # The backup is in use, which may take a while.
         try:
-            cluster, bases = worker.current(), archive.contents().bases
+            cluster, bases = worker.current(), archive.manifest().bases
         finally:
             archive.lock.release()
         if cluster is None or len(bases) < 2:
@@ -354,7 +355,7 @@ class VolumeCare:
 
     def _tend(self) -> bool:
         worker = self._worker
-        for note in worker.plane.watch.tend(worker.region.clock.real(REPAIR_LAB_SECONDS)):
+        for note in worker.plane.volume_monitor.reconcile(worker.region.clock.real(REPAIR_LAB_SECONDS)):
             worker.tell(note)
         return True
 
@@ -365,16 +366,16 @@ class VolumeCare:
         if cluster is None or cluster["Status"] in ("creating", "deleting"):
             return False
         backup, earliest = worker.plane.backup, earliest_moment(region, cluster)
-        backup.archive.in_use = self._is_being_restored
+        backup.archive.has_pending_restore = self._is_being_restored
         try:
-            done = backup.tend(earliest)
+            done = backup.reconcile(earliest)
         finally:
-            backup.archive.report_shrinking(earliest, worker.tell)
+            backup.archive.emit_shrink_event(earliest, worker.tell)
         if monotonic() < self._next_count:
             return False
         self._next_count = monotonic() + COUNT_SECONDS
         began = datetime.now(UTC)
-        worker.plane.watch.measure_bytes()
+        worker.plane.volume_monitor.measure_size()
         # Data written during the count may be missing from it.
         self._sample(began)
         return done
@@ -396,7 +397,7 @@ class VolumeCare:
         if cluster is None or monotonic() < self._next_sample:
             return
         self._next_sample = monotonic() + region.clock.real(SAMPLE_LAB_SECONDS)
-        used, _ = self._worker.plane.watch.bytes_used()
+        used, _ = self._worker.plane.volume_monitor.bytes_used()
         about = {"DBClusterIdentifier": cluster["DBClusterIdentifier"]}
         region.metrics.note("VolumeBytesUsed", used, "Bytes", about, at=at)
 
@@ -411,7 +412,7 @@ def start_instance(worker: ClusterWorker, cluster: Cluster, instance: Instance, 
     """
     writer = worker.writer(cluster)
     worker.publish(cluster)
-    was_running = worker.plane.running(instance["DbiResourceId"])
+    was_running = worker.plane.is_running(instance["DbiResourceId"])
     booted_at = worker.region.now()
     booted = not was_running and pause_state(instance) is None
     if booted:
@@ -428,7 +429,7 @@ def start_instance(worker: ClusterWorker, cluster: Cluster, instance: Instance, 
         else:
             worker.plane.start_reader(spec, worker.spec(cluster, writer))
     except ServerStartError:
-        if not worker.plane.running(instance["DbiResourceId"]):
+        if not worker.plane.is_running(instance["DbiResourceId"]):
             # Another program may have taken its port while it was down: the next try uses another one.
             port = worker.region.free_port()
             worker.region.update(

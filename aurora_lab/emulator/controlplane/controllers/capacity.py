@@ -120,7 +120,7 @@ class Scaling:
         self, plane: ClusterPlane, cluster: Cluster, item: Instance, writer: Instance | None, seconds: int
     ) -> None:
         resource, name, scale = item["DbiResourceId"], item["DBInstanceIdentifier"], self._region.clock.scale
-        server = plane.server(resource)
+        server = plane.find_server(resource)
         before = self._states.get(resource) or State(self.log.last(resource) or 0.0)
         later, changes = before, list[tuple[int, float]]()
         if asleep(item) or item["DBInstanceStatus"] in LOST | {"creating", "stopped"}:
@@ -161,7 +161,7 @@ class Scaling:
         if known is not None and known[0] is server and known[1] == acus:
             return
         try:
-            limited = server.limit(_vcpus(acus), int(acus * BYTES_PER_ACU))
+            limited = server.set_resource_limits(_vcpus(acus), int(acus * BYTES_PER_ACU))
         except RuntimeUnavailableError:
             limited = False
         if limited:

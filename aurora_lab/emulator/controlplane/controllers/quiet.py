@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from time import monotonic
 
-from aurora_lab.emulator.dataplane.plane import Pulse
+from aurora_lab.emulator.dataplane.health_check import WalSample
 
 STILL_SECONDS = 10.0
 """How long nothing has to happen: longer than the pauses of somebody who is at work."""
@@ -27,12 +27,12 @@ class Quiet:
         """When something last happened."""
         self._counted = 0.0
         """When a measurement last began that counted the servers' clients."""
-        self._pulse: Pulse | None = None
+        self._pulse: WalSample | None = None
 
     def stir(self) -> None:
         self.since = monotonic()
 
-    def measured(self, began: float, pulse: Pulse | None, *, calm: bool, counted: bool) -> None:
+    def measured(self, began: float, pulse: WalSample | None, *, calm: bool, counted: bool) -> None:
         """Note a measurement of all servers. `calm`: each answered, has all of the log, and showed no client."""
         if not calm or pulse is None or pulse != self._pulse:
             self.stir()

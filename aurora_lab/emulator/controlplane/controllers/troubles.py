@@ -25,15 +25,15 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     status_of,
 )
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.dataplane.quorum import NoReadQuorumError
-from aurora_lab.emulator.dataplane.types import OtherVersionError
+from aurora_lab.emulator.dataplane.quorum_commit import NoReadQuorumError
+from aurora_lab.emulator.dataplane.types import VersionMismatchError
 from aurora_lab.emulator.runtime.base import ServerStartError
-from aurora_lab.emulator.runtime.disk import is_full
+from aurora_lab.emulator.runtime.disk import is_disk_full_error
 from aurora_lab.emulator.runtime.errors import PermanentStartError
 
 LASTS_SECONDS = 2.0
 """Real seconds after which a step that still fails is reported."""
-PLAIN = (NoReadQuorumError, OtherVersionError)
+PLAIN = (NoReadQuorumError, VersionMismatchError)
 """Errors that a retry won't fix: they are reported at once."""
 LONGEST = 600
 BESIDE = ("storage nodes", "backup")
@@ -106,7 +106,7 @@ class Troubles:
 
         Steps that only wait, for space on the disk or for storage nodes, are never given up.
         """
-        waits = isinstance(error, NoReadQuorumError) or is_full(error)
+        waits = isinstance(error, NoReadQuorumError) or is_disk_full_error(error)
         return not waits and (isinstance(error, PermanentStartError) or self.lasting(server) >= seconds)
 
     def _note(self, server: str, error: Exception) -> bool:
@@ -141,7 +141,7 @@ class Troubles:
 
 def explain(error: Exception, server: str, more: str = "") -> str:
     """The sentence for a failed step. `server` is the one that did not start; `more`: where its log is."""
-    if is_full(error):
+    if is_disk_full_error(error):
         return "The disk is full. Free some space: then everything goes on by itself."
     text = " ".join(str(error).split())
     if not isinstance(error, ServerStartError):

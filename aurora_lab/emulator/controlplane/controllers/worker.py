@@ -49,10 +49,10 @@ from aurora_lab.emulator.controlplane.state.pauses import PAUSED, asleep, pause_
 from aurora_lab.emulator.controlplane.state.region_state import LOST, RegionState
 from aurora_lab.emulator.controlplane.store import Change, Store
 from aurora_lab.emulator.dataplane.plane import ClusterPlane
-from aurora_lab.emulator.dataplane.quorum import NoReadQuorumError
+from aurora_lab.emulator.dataplane.quorum_commit import NoReadQuorumError
 from aurora_lab.emulator.dataplane.types import Measurement, NotReachableError
-from aurora_lab.emulator.runtime.patience import wait_until
-from aurora_lab.emulator.runtime.unwanted import LOOK_SECONDS
+from aurora_lab.emulator.runtime.cancellation import POLL_SECONDS
+from aurora_lab.emulator.runtime.timeouts import wait_until
 
 # Steps that a worker runs beside its main ones: a base backup, for example, must not delay a failover.
 
@@ -417,10 +417,10 @@ class Worker(threading.Thread, ABC, Generic[Charge]):
 
         def is_over() -> bool:
             if self.background.busy(step):
-                self.plane.abandon(reader)
+                self.plane.abort_operation(reader)
             return not self.background.busy(step)
 
-        wait_until(is_over, ENDING_SECONDS, LOOK_SECONDS)
+        wait_until(is_over, ENDING_SECONDS, POLL_SECONDS)
 
     def set_serving(self, resource_id: str, serving: bool) -> None:
         """Note whether an instance accepts connections, and update the endpoints."""
@@ -434,7 +434,7 @@ class Worker(threading.Thread, ABC, Generic[Charge]):
         """Wake when this instance's new server ends. Its predecessor's missed answers no longer count."""
         self.started.add(resource_id)
         self._silent_since.pop(resource_id, None)
-        server = self.plane.server(resource_id)
+        server = self.plane.find_server(resource_id)
         if server is None or resource_id in self._watched:
             return
         self._watched.add(resource_id)
@@ -474,12 +474,12 @@ class Worker(threading.Thread, ABC, Generic[Charge]):
             resource = server["DbiResourceId"]
             if server["DBInstanceStatus"] != "available" or asleep(server):
                 continue
-            if not self.plane.running(resource):
+            if not self.plane.is_running(resource):
                 continue
             fully = thorough or is_serverless(server)
             try:
                 found = (
-                    self.plane.measure_quiet(resource)
+                    self.plane.measure_idle(resource)
                     if quiet
                     else self.plane.measure(resource, brief=not fully)
                 )
@@ -493,8 +493,8 @@ class Worker(threading.Thread, ABC, Generic[Charge]):
             else:
                 self._silent_since.pop(resource, None)
                 self.set_serving(resource, self.is_current(server, found))
-                calm += found.calm
-        self.quiet.measured(began, self.plane.pulse(), calm=calm == len(servers), counted=thorough)
+                calm += found.is_idle
+        self.quiet.measured(began, self.plane.last_wal_sample(), calm=calm == len(servers), counted=thorough)
         if charge is not None:
             self.sample(charge, servers)
         self._next_measurement = monotonic() + MEASURE_SECONDS

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
 from aurora_lab.emulator.controlplane.pgwire.tokens import Token, scan
-from aurora_lab.emulator.runtime.later import psycopg
+from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
 NAME = re.compile("[A-Za-z0-9_]+")
 READS = frozenset({"select", "values", "table", "show", "explain"})

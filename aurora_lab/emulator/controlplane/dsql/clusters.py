@@ -31,10 +31,12 @@ from aurora_lab.emulator.controlplane.state.common import parse_arn
 from aurora_lab.emulator.controlplane.state.part import Part, Watcher
 from aurora_lab.emulator.controlplane.state.region_state import RegionState, cuts, down
 from aurora_lab.emulator.controlplane.store import Document, Kind
-from aurora_lab.emulator.dataplane.archive import Archive, BackupError
 from aurora_lab.emulator.dataplane.connections import ADMIN_DATABASE, Address
-from aurora_lab.emulator.dataplane.database import DatabaseBackup, DatabasePlane
-from aurora_lab.emulator.dataplane.types import InstanceSpec, Master, Source
+from aurora_lab.emulator.dataplane.images import BackupError
+from aurora_lab.emulator.dataplane.rds_backup import RdsWalArchiver
+from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
+from aurora_lab.emulator.dataplane.types import InstanceSpec, MasterUser, RestoreSource
+from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
 from aurora_lab.emulator.endpoints.dns import Record, Target
 from aurora_lab.emulator.runtime.base import ServerStartError
 
@@ -282,7 +284,9 @@ def _length(region: RegionState, cluster: DsqlCluster) -> timedelta:
 
 def _earliest(region: RegionState, cluster: DsqlCluster) -> float | None:
     """The earliest moment that can be recovered, in seconds since the epoch."""
-    found = Archive(region.runtime, _folder(region, cluster)).window() if period(cluster) else None
+    found = (
+        BackupArchive(region.runtime, _folder(region, cluster)).restore_window() if period(cluster) else None
+    )
     if found is None:
         return None
     return max(found[0], (_end(cluster) - _length(region, cluster)).timestamp())
@@ -300,18 +304,18 @@ def _folder(region: RegionState, cluster: DsqlCluster) -> Path:
 class Recovery:
     """The backups of a Region's clusters. Only the keeper's thread uses them."""
 
-    def __init__(self, region: RegionState, plane_of: Callable[[DsqlCluster], DatabasePlane]) -> None:
+    def __init__(self, region: RegionState, plane_of: Callable[[DsqlCluster], RdsInstancePlane]) -> None:
         self._region, self._plane_of = region, plane_of
-        self._backups: dict[str, DatabaseBackup] = {}
+        self._backups: dict[str, RdsWalArchiver] = {}
 
     def tend(self, cluster: DsqlCluster) -> None:
         """Bring the backup of a running cluster up to date, or remove it if there should be none."""
         backup, name = self._backup(cluster), cluster["identifier"]
         if period(cluster):
             earliest = (datetime.now(UTC) - _length(self._region, cluster)).timestamp()
-            backup.tend(server_name(name), earliest)
+            backup.reconcile(server_name(name), earliest)
             # DSQL's API has no events.
-            backup.archive.report_shrinking(earliest, partial(log.warning, "DSQL cluster %s: %s", name))
+            backup.archive.emit_shrink_event(earliest, partial(log.warning, "DSQL cluster %s: %s", name))
         elif backup.archive.folder.exists():
             backup.delete([server_name(name)])
 
@@ -325,12 +329,12 @@ class Recovery:
         region.runtime.make_folder(image.parent)
         try:
             if (source := region.store.get(KIND, name)) is not None:
-                self._backup(source).export(image, server_name(name), until)
+                self._backup(source).export_image(image, server_name(name), until)
             elif (deleted := region.store.get(DELETED, name)) is not None:
-                Archive(region.runtime, _folder(region, deleted)).export(image, until)
+                BackupArchive(region.runtime, _folder(region, deleted)).export_image(image, until)
             else:
                 raise BackupError(f"The cluster {name} is gone, and its backup with it.")
-            plane.restore_volume(Source(image, until), Master(USER, cluster["_lab"]["password"]))
+            plane.restore_volume(RestoreSource(image, until), MasterUser(USER, cluster["_lab"]["password"]))
             # That is a backup of storage nodes, which the cluster doesn't have.
             plane.backup.archive.delete()
         finally:
@@ -344,11 +348,11 @@ class Recovery:
             backup.archive.delete()
         else:
             try:
-                backup.seal(server_name(name))
+                backup.archive_and_flush(server_name(name))
             except Exception:
                 # A cluster whose files are damaged can be deleted, too: its recovery window ends earlier.
                 log.exception("the backup of DSQL cluster %s lacks its last moments", name)
-                cluster["_lab"]["backed_up_until"] = backup.archive.contents().latest
+                cluster["_lab"]["backed_up_until"] = backup.archive.manifest().latest
         del self._backups[name]
 
     def expire(self) -> None:
@@ -357,15 +361,15 @@ class Recovery:
             until = recoverable_until(self._region, cluster)
             over = until is None or until < datetime.now(UTC)
             if over and not self._is_being_restored(cluster["identifier"]):
-                Archive(self._region.runtime, _folder(self._region, cluster)).delete()
+                BackupArchive(self._region.runtime, _folder(self._region, cluster)).delete()
                 self._region.store.delete(DELETED, cluster["identifier"])
 
-    def _backup(self, cluster: DsqlCluster) -> DatabaseBackup:
+    def _backup(self, cluster: DsqlCluster) -> RdsWalArchiver:
         name = cluster["identifier"]
         if name not in self._backups:
             folder = _folder(self._region, cluster)
-            self._backups[name] = DatabaseBackup(self._region.runtime, self._plane_of(cluster), folder)
-            self._backups[name].archive.in_use = partial(self._is_being_restored, name)
+            self._backups[name] = RdsWalArchiver(self._region.runtime, self._plane_of(cluster), folder)
+            self._backups[name].archive.has_pending_restore = partial(self._is_being_restored, name)
         return self._backups[name]
 
     def _is_being_restored(self, name: str) -> bool:
@@ -527,7 +531,7 @@ class _Keeper(Watcher):
 
         super().__init__("dsql clusters", LOOK_SECONDS)
         self._region = region
-        self._planes: dict[str, DatabasePlane] = {}
+        self._planes: dict[str, RdsInstancePlane] = {}
         self._recovery = Recovery(region, self._plane)
         self._errors: list[Exception] = []
         """The errors of the present look."""
@@ -585,16 +589,16 @@ class _Keeper(Watcher):
                 plane.stop(name)
             plane.close()
 
-    def _plane(self, cluster: DsqlCluster) -> DatabasePlane:
+    def _plane(self, cluster: DsqlCluster) -> RdsInstancePlane:
         name = server_name(cluster["identifier"])
         if name not in self._planes:
             made = self._region.plane(name)
-            assert isinstance(made, DatabasePlane)
+            assert isinstance(made, RdsInstancePlane)
             self._planes[name] = made
         return self._planes[name]
 
     def _runs(self, cluster: DsqlCluster) -> bool:
-        return self._plane(cluster).running(server_name(cluster["identifier"]))
+        return self._plane(cluster).is_running(server_name(cluster["identifier"]))
 
     def _start(self, cluster: DsqlCluster) -> None:
         identifier, private = cluster["identifier"], cluster["_lab"]
@@ -602,9 +606,9 @@ class _Keeper(Watcher):
         if "restore" in private and not self._restored(cluster):
             return
         # Even if a server runs: a killed region may have left the volume unfinished.
-        plane.create_volume(Master(USER, private["password"]))
+        plane.create_volume(MasterUser(USER, private["password"]))
         if not self._runs(cluster):
-            plane.set_synchronous(name, None)
+            plane.set_synchronous_standby(name, None)
         try:
             plane.start_writer(InstanceSpec(identifier, name, private["port"], PARAMETERS))
         except ServerStartError:
@@ -618,7 +622,7 @@ class _Keeper(Watcher):
                 provider = "LOCALE_PROVIDER builtin BUILTIN_LOCALE 'C.UTF-8'" if known else ""
                 for statement in _BY_BYTES:
                     administrator.execute(statement.format(provider=provider).encode())
-            plane.strip(name)
+            plane.drop_aurora_functions(name)
         with plane.connect(name) as connection:
             for script in SCRIPTS:
                 connection.execute(Path(__file__).with_name(script).read_bytes())

@@ -14,8 +14,8 @@ from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 
 if TYPE_CHECKING:
     from aurora_lab.emulator.controlplane.engines.versions import Catalogue, Engines
-    from aurora_lab.emulator.dataplane.archive import Archive
     from aurora_lab.emulator.dataplane.plane import ClusterPlane
+    from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
     from aurora_lab.emulator.runtime.base import Runtime
 
 Lifecycle = tuple[str, str, str | None]
@@ -138,7 +138,7 @@ class Engine(ABC):
 
     plane_kind: ClassVar[str]
     """The class of its data plane, as `module:class`: most programs need no servers, or not of this engine."""
-    archive_kind: ClassVar[str] = "aurora_lab.emulator.dataplane.archive:Archive"
+    archive_kind: ClassVar[str] = "aurora_lab.emulator.dataplane.wal_archive:BackupArchive"
     """The class of its backups."""
     upgrade_kind: ClassVar[str] = "aurora_lab.emulator.controlplane.clusters.steps:Upgrade"
     """The class that upgrades its volumes."""
@@ -157,9 +157,9 @@ class Engine(ABC):
         made: ClusterPlane = kind(template.runtime, folder, template, *secrets, backup)
         return made
 
-    def archive(self, runtime: Runtime, folder: Path) -> Archive:
+    def archive(self, runtime: Runtime, folder: Path) -> BackupArchive:
         """The backup of a deleted cluster."""
-        made: Archive = resolve_name(self.archive_kind)(runtime, folder)
+        made: BackupArchive = resolve_name(self.archive_kind)(runtime, folder)
         return made
 
     def crashed_on_request(self, folder: Path) -> bool:  # noqa: ARG002 - PostgreSQL restarts by itself then

@@ -10,10 +10,20 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from aurora_lab.emulator.controlplane.api.errors import bad_combination, bad_value
 from aurora_lab.emulator.controlplane.engines.engine import Engine, Lifecycle
-from aurora_lab.emulator.dataplane.layout import writer_in
+from aurora_lab.emulator.dataplane.layout import read_writer_id
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from aurora_lab.emulator.runtime.mysql.binaries import CRASHED, VARIABLE, default_version, given
-from aurora_lab.emulator.runtime.mysql.versions import SERVERS, major, number, own_version
+from aurora_lab.emulator.runtime.mysql.binaries import (
+    BIN_VARIABLE,
+    CRASH_MARKER,
+    configured_binaries,
+    default_version,
+)
+from aurora_lab.emulator.runtime.mysql.versions import (
+    MYSQL_VERSIONS,
+    aurora_version_number,
+    major_version,
+    parse_version,
+)
 
 if TYPE_CHECKING:
     from aurora_lab.emulator.controlplane.engines.versions import Catalogue, Engines
@@ -106,25 +116,29 @@ FROM (
         return version.startswith("8.")
 
     def major(self, version: str) -> str:
-        return major(version)
+        return major_version(version)
 
     def versions(self, engines: Engines) -> Sequence[str]:  # noqa: ARG002 - servers fetch theirs
-        return tuple(SERVERS)
+        return tuple(MYSQL_VERSIONS)
 
     def latest(self, engines: Engines, version: str | None) -> str | None:  # noqa: ARG002 - as above
         """From 8.4 on, AWS's name has the number twice, as `8.4.mysql_aurora.8.4.7` (FACTS 12.16)."""
         if version is None:
             return default_version()
-        found = [each for each in SERVERS if version == major(each) or _numbers(version) == _numbers(each)]
+        found = [
+            each
+            for each in MYSQL_VERSIONS
+            if version == major_version(each) or _numbers(version) == _numbers(each)
+        ]
         return found[-1] if found else None
 
     def _install(self, engines: Engines, version: str) -> str:  # noqa: ARG002 - as above
         """Check that the learner's own MySQL, if one is named, can be used."""
         try:
-            given()
+            configured_binaries()
         except RuntimeUnavailableError as error:
             raise bad_combination(
-                f"{error}. Start the region with another {VARIABLE}, or without it: MySQL is then fetched."
+                f"{error}. Start the region with another {BIN_VARIABLE}, or without it: MySQL is then fetched."
             ) from error
         return version
 
@@ -137,13 +151,15 @@ FROM (
         return Catalogue(version, [])
 
     def describe(self, version: str) -> str:
-        own = own_version(version)
-        compatible = own if major(own) == major(version) else SERVERS.get(version, version)
+        own = aurora_version_number(version)
+        compatible = (
+            own if major_version(own) == major_version(version) else MYSQL_VERSIONS.get(version, version)
+        )
         return f"Aurora MySQL {own} (compatible with MySQL {compatible})"
 
     def capacity(self, version: str) -> dict[str, Any]:
         # As (3, 5, 2); from 8.4 on, the numbers are MySQL's, which are higher.
-        aurora = number(own_version(version))
+        aurora = parse_version(aurora_version_number(version))
         return {
             "MinCapacity": 0.0 if aurora >= _PAUSES_FROM else 0.5,
             "MaxCapacity": 256.0 if aurora >= _TO_256_FROM else 128.0,
@@ -166,11 +182,11 @@ FROM (
         return MySqlTemplate(MySqlRuntime(version), engines.default.template.folder, version)
 
     def crashed_on_request(self, folder: Path) -> bool:
-        return (folder / "volume/seed" / CRASHED).exists()
+        return (folder / "volume/seed" / CRASH_MARKER).exists()
 
     def log(self, folder: Path, server: str) -> Path:
         """The writer's log is the volume's, so after a failover the log goes on that the previous writer has begun."""
-        return folder / "volume/seed.log" if writer_in(folder) == server else super().log(folder, server)
+        return folder / "volume/seed.log" if read_writer_id(folder) == server else super().log(folder, server)
 
     def log_files(self, log: Path) -> Mapping[str, Path]:
         """A server writes them beside and into its data directory."""
@@ -186,4 +202,4 @@ FROM (
 
 def _numbers(version: str) -> tuple[str, str]:
     """MySQL's major version, and Aurora's own version."""
-    return major(version), own_version(version)
+    return major_version(version), aurora_version_number(version)

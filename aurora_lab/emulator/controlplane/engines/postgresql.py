@@ -8,11 +8,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from aurora_lab.emulator.controlplane.engines.engine import Engine, Lifecycle
-from aurora_lab.emulator.dataplane.layout import data_version
+from aurora_lab.emulator.dataplane.layout import volume_major_version
 
 if TYPE_CHECKING:
     from aurora_lab.emulator.controlplane.engines.versions import Catalogue, Engines
-    from aurora_lab.emulator.dataplane.template import Template
+    from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 
 _WORDS = """all analyse analyze and any array as asc asymmetric both case cast check collate column constraint create
     current_catalog current_date current_role current_time current_timestamp current_user default deferrable desc
@@ -102,13 +102,13 @@ where state = 'active' and backend_type in ('client backend', 'parallel worker')
             "MaxCapacity": 384.0 if from_minor(TO_384_FROM) else 256.0 if from_minor(TO_256_FROM) else 128.0,
         }
 
-    def template(self, engines: Engines, version: str, folder: Path) -> Template:
+    def template(self, engines: Engines, version: str, folder: Path) -> PostgreSqlTemplate:
         """Of the files' version, if that is another major one than the document's.
 
         They differ while an upgrade has not been recorded yet and, for resources without a version in their
         document, in a home that was made when another version was the default.
         """
-        made = data_version(folder)
+        made = volume_major_version(folder)
         if made is not None and made != self.major(version):
             version = engines.latest(made) or made
         return engines.of_or_default(version).template
@@ -126,7 +126,7 @@ class PostgreSql(AuroraPostgreSql):
     name = "postgres"
     product = title = "PostgreSQL"
     of_aurora = False
-    plane_kind = "aurora_lab.emulator.dataplane.database:DatabasePlane"
+    plane_kind = "aurora_lab.emulator.dataplane.rds_plane:RdsInstancePlane"
     # Its release notes, `postgresql-release-calendar`.
     lifecycles: ClassVar[Mapping[str, Lifecycle]] = {
         "14": ("2022-02-03", "2027-02-28", "2030-02-28"),

@@ -10,9 +10,9 @@ from functools import cached_property
 from time import monotonic
 from typing import Any
 
-from aurora_lab.emulator.dataplane.template import Template
+from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 from aurora_lab.emulator.runtime.base import Runtime, RuntimeUnavailableError
-from aurora_lab.emulator.runtime.versions import offered
+from aurora_lab.emulator.runtime.versions import offered_versions
 
 RETRY_SECONDS = 60.0
 """The time after which the lab tries again to get a version that was unavailable."""
@@ -38,7 +38,7 @@ class Catalogue:
 class Version:
     """One version: the runtime for its servers, and the templates for their volumes."""
 
-    def __init__(self, runtime: Runtime, template: Template) -> None:
+    def __init__(self, runtime: Runtime, template: PostgreSqlTemplate) -> None:
         self.runtime = runtime
         self.template = template
 
@@ -56,7 +56,7 @@ class Version:
 class Engines:
     """The versions that a lab has. Safe to share between threads."""
 
-    def __init__(self, runtime: Runtime, template: Template) -> None:
+    def __init__(self, runtime: Runtime, template: PostgreSqlTemplate) -> None:
         """`runtime` and `template` are those of the version that new clusters get by default."""
         self.default = Version(runtime, template)
         self._others: dict[str, Version] = {}
@@ -65,7 +65,7 @@ class Engines:
 
     def versions(self) -> Sequence[str]:
         """The versions of PostgreSQL that clusters can have, the oldest first."""
-        return offered(self.default.version)
+        return offered_versions(self.default.version)
 
     def latest(self, major: str) -> str | None:
         """PostgreSQL's version for a cluster that asks only for a major one; None if there is none."""
@@ -84,8 +84,10 @@ class Engines:
             return found  # Without the lock: another thread may hold it while it installs a version.
         with self._lock:
             if version not in self._others:
-                runtime = self.default.runtime.of_version(version)
-                self._others[version] = Version(runtime, Template(runtime, self.default.template.folder))
+                runtime = self.default.runtime.for_version(version)
+                self._others[version] = Version(
+                    runtime, PostgreSqlTemplate(runtime, self.default.template.folder)
+                )
             return self._others[version]
 
     def of_or_default(self, version: str) -> Version:

@@ -28,8 +28,9 @@ from aurora_lab.emulator.controlplane.state.global_databases import (
 from aurora_lab.emulator.controlplane.state.part import Part
 from aurora_lab.emulator.controlplane.state.region_state import RegionState, cuts, down
 from aurora_lab.emulator.dataplane.connections import Address
-from aurora_lab.emulator.dataplane.global_plane import GlobalPlane, Link
-from aurora_lab.emulator.dataplane.plane import Lag
+from aurora_lab.emulator.dataplane.global_plane import GlobalPlane
+from aurora_lab.emulator.dataplane.health_check import LagTracker
+from aurora_lab.emulator.dataplane.replication_link import ReplicationLink
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.endpoints.dns import Record
 
@@ -52,7 +53,7 @@ class Links(Part):
 
     def __init__(self, region: RegionState) -> None:
         super().__init__(region)
-        self._links: dict[str, Link] = {}
+        self._links: dict[str, ReplicationLink] = {}
         self._lock = threading.Lock()
 
     def to(self, region: RegionState, cluster: Cluster) -> Address:
@@ -62,8 +63,8 @@ class Links(Part):
         name, resource = storage["resource"], cluster["DbClusterResourceId"]
         with self._lock:
             if name not in self._links:
-                host = region.runtime.own_address()
-                self._links[name] = Link(host, lambda: _writer(region, resource), 0.0)
+                host = region.runtime.region_host()
+                self._links[name] = ReplicationLink(host, lambda: _writer(region, resource), 0.0)
             link = self._links[name]
         self.adjust()
         return link.address
@@ -95,7 +96,7 @@ class Links(Part):
         plane = region.plane_of(cluster)
         assert isinstance(plane, GlobalPlane)
         with suppress(ClusterError):
-            return plane.received(storage["resource"])[1]
+            return plane.wal_receiver_status(storage["resource"])[1]
         return False
 
     def forget(self, storage: str) -> None:
@@ -183,7 +184,7 @@ class GlobalStatus:
     """The replication status of a global database, for its primary's worker."""
 
     def __init__(self) -> None:
-        self._written = Lag()
+        self._written = LagTracker()
         self._not_before = 0.0
         self._reached: dict[str, tuple[int, int]] = {}
         """Each storage's last known position and oldest transaction."""
@@ -197,8 +198,8 @@ class GlobalStatus:
         plane = worker.plane
         assert isinstance(plane, GlobalPlane)
         with suppress(ClusterError):
-            written, heard = plane.sent()
-            self._written.note(written)
+            written, heard = plane.wal_sender_status()
+            self._written.record_writer_lsn(written)
             regions: list[dict[str, Any]] = []
             instances: list[dict[str, Any]] = []
             members = member_clusters(worker.region, found)
@@ -223,7 +224,7 @@ class GlobalStatus:
             for region, cluster in members:
                 there = region.plane_of(cluster)
                 assert isinstance(there, GlobalPlane)
-                there.publish_global({"regions": regions, "instances": instances})
+                there.publish_global_status({"regions": regions, "instances": instances})
 
     def _keep_rpo(self, worker: ClusterWorker, lags: list[int]) -> None:
         """Make commits wait while every secondary lags more than `rds.global_db_rpo` (FACTS 9.12)."""
@@ -234,7 +235,7 @@ class GlobalStatus:
             return
         seconds = writer["_lab"]["parameters"].get("rds.global_db_rpo")
         held = bool(seconds and lags) and min(lags) > int(seconds or 0) * 1000
-        if plane.hold_commits(held):
+        if plane.set_commits_blocked(held):
             worker.tell(
                 f"Commits wait: every secondary cluster lags more than {seconds} s (rds.global_db_rpo)."
                 if held
@@ -247,7 +248,7 @@ class GlobalStatus:
             position, lag, xmin = heard[storage]
             self._reached[storage] = (position, xmin)
         position, xmin = self._reached.get(storage, (0, 0))
-        behind = self._written.of(position)
+        behind = self._written.lag_ms(position)
         return {
             "lsn": position,
             "durable": round(max(lag, behind)),

@@ -52,7 +52,7 @@ from aurora_lab.emulator.controlplane.state.region_state import is_down
 from aurora_lab.emulator.dataplane.global_plane import GlobalPlane
 from aurora_lab.emulator.dataplane.types import ClusterError, InstanceSpec
 from aurora_lab.emulator.runtime.base import ToolError
-from aurora_lab.emulator.runtime.patience import wait_until
+from aurora_lab.emulator.runtime.timeouts import wait_until
 
 log = logging.getLogger(__name__)
 
@@ -105,8 +105,8 @@ def _as_none(worker: ClusterWorker, cluster: Cluster) -> bool | None:
     if writer is not None and writer["DBInstanceStatus"] != "available" and cluster["Status"] == "promoting":
         return None
 
-    plane_of(worker).hold_commits(False)
-    plane_of(worker).publish_global({})
+    plane_of(worker).set_commits_blocked(False)
+    plane_of(worker).publish_global_status({})
 
     def alone(item: Cluster) -> None:
         item["_lab"].pop("global", None)
@@ -137,15 +137,15 @@ def _as_secondary(worker: ClusterWorker, cluster: Cluster, found: GlobalDatabase
 def _follow(worker: ClusterWorker, cluster: Cluster, found: GlobalDatabase) -> bool:
     """Make the storage follow the primary; False if it does."""
     region, plane, spec = worker.region, plane_of(worker), storage_spec(cluster)
-    running = plane.running(spec.resource_id)
+    running = plane.is_running(spec.resource_id)
     if running and spec.resource_id in worker.started:
-        if not plane.is_lost(spec.resource_id):
+        if not plane.needs_storage_rebuild(spec.resource_id):
             if found["_lab"]["change"] is None and cluster["Status"] in ("promoting", "modifying"):
                 # A requested change was not carried out, or the API alone did it.
                 worker.change_cluster(end_step)
             return False
         worker.tell("The storage of the cluster is too far behind, and is made anew.")
-        plane.forget_storage(spec.resource_id)
+        plane.remove_storage_server(spec.resource_id)
     there, primary = member_clusters(region, found)[0]
     if primary["DbClusterResourceId"] != found["_lab"]["primary"] or is_down(there):
         return False
@@ -153,7 +153,7 @@ def _follow(worker: ClusterWorker, cluster: Cluster, found: GlobalDatabase) -> b
     source = plane_of(worker_of(there, primary))
     if source.writer_address() is None:
         return False
-    plane.follow_primary(spec, source.origin(link))
+    plane.replicate_from_primary(spec, source.as_replication_source(link))
     worker.watch(spec.resource_id)
     # Instances that read from the previous storage are switched to this one.
     for instance in worker.instances(cluster):
@@ -173,7 +173,7 @@ def _open(worker: ClusterWorker, cluster: Cluster) -> None:
     # Chosen now: once the volume is open, there is nothing to compare the readers with.
     target = best_target(worker, cluster) or next(iter(worker.instances(cluster)), None)
     links_of(region).forget(storage.resource_id)
-    plane_of(worker).open_volume(storage)
+    plane_of(worker).promote_storage(storage)
     worker.started.discard(storage.resource_id)
 
     def opened(item: Cluster) -> None:
@@ -212,7 +212,7 @@ def _as_primary(worker: ClusterWorker, cluster: Cluster, found: GlobalDatabase) 
         return _hand_over(worker, cluster, found)
     # No cluster accepts writes until the target does.
     writer = worker.writer(cluster)
-    if change["loss"] and writer is not None and worker.plane.running(writer["DbiResourceId"]):
+    if change["loss"] and writer is not None and worker.plane.is_running(writer["DbiResourceId"]):
         worker.set_serving(writer["DbiResourceId"], False)
         worker.started.discard(writer["DbiResourceId"])
         worker.plane.kill(writer["DbiResourceId"])
@@ -258,7 +258,7 @@ def _hand_over(worker: ClusterWorker, cluster: Cluster, found: GlobalDatabase) -
 
     def near() -> bool:
         try:
-            position, streams = plane.received(storage)
+            position, streams = plane.wal_receiver_status(storage)
             return streams and worker.plane.measure(resource, brief=True).lsn - position < NEAR_BYTES
         except ClusterError:
             return False
@@ -270,7 +270,7 @@ def _hand_over(worker: ClusterWorker, cluster: Cluster, found: GlobalDatabase) -
     worker.started.discard(resource)
     try:
         end = plane_of(worker).stop_writer(resource, ARRIVE_SECONDS + 2 * lag)
-        complete = wait_until(lambda: plane.received(storage)[0] > end, ARRIVE_SECONDS + lag, 0.02)
+        complete = wait_until(lambda: plane.wal_receiver_status(storage)[0] > end, ARRIVE_SECONDS + lag, 0.02)
     except (ClusterError, ToolError):
         log.exception("the switchover to %s does not go on", there.name)
         complete = False

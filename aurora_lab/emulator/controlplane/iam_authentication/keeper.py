@@ -36,11 +36,11 @@ from aurora_lab.emulator.controlplane.state.part import Part
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind, Store
 from aurora_lab.emulator.dataplane import servers
-from aurora_lab.emulator.dataplane.connections import Address, verifier
+from aurora_lab.emulator.dataplane.connections import Address, scram_verifier
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.endpoints.dns import Record, Target
-from aurora_lab.emulator.runtime.later import psycopg, sql
-from aurora_lab.emulator.runtime.patience import wait_until
+from aurora_lab.emulator.runtime.lazy_imports import psycopg, sql
+from aurora_lab.emulator.runtime.timeouts import wait_until
 
 if TYPE_CHECKING:
     from aurora_lab.emulator.controlplane.iam_authentication.door import InstanceDoor
@@ -200,7 +200,10 @@ class IamAuthentication(Part):
         layout = worker_of_instance(self.region, instance).plane.layout
         at = datetime.now(UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
         line = f"{at}:127.0.0.1:{user}@{database}:[{os.getpid()}]:FATAL:  {message}\n"
-        with suppress(OSError), layout.log(server_of(instance).lower()).open("a", encoding="utf-8") as file:
+        with (
+            suppress(OSError),
+            layout.server_log(server_of(instance).lower()).open("a", encoding="utf-8") as file,
+        ):
             file.write(" ".join(line.splitlines()) + "\n")
 
     def _needs_token(self, resource: str, user: str) -> bool:
@@ -232,7 +235,7 @@ class IamAuthentication(Part):
         """Wait until a reader has all data that the writer has now. Raises RefusedError."""
         with self._of_writer(resource) as connection:
             (position,) = connection.execute(
-                servers.end(connection.info.server_version // 10_000)
+                servers.build_end_of_wal_query(connection.info.server_version // 10_000)
             ).fetchone() or ("0/0",)
         reached = "SELECT pg_last_wal_replay_lsn() >= %s::pg_lsn"
         with self._administrator(self._instance(resource)) as connection:
@@ -422,7 +425,7 @@ class Lending:
     def _lend(self, connection: psycopg.Connection[Any], key: str, user: str, password: str) -> None:
         self._give_back(connection, key, user)
         row = connection.execute(OWN, (user,)).fetchone()
-        lent = verifier(connection, user, password)
+        lent = scram_verifier(connection, user, password)
         self._store.put(KIND, key, {"own": row[0] if row else None, "lent": lent})
         _set(connection, user, lent)
 

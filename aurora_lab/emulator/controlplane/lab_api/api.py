@@ -49,8 +49,8 @@ from aurora_lab.emulator.controlplane.state.pauses import pause_state
 from aurora_lab.emulator.controlplane.state.region_state import RegionState, outages
 from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerStartError, ToolError
-from aurora_lab.emulator.runtime.disk import complaint, is_full
-from aurora_lab.emulator.runtime.mysql.binaries import binaries_of, default_version
+from aurora_lab.emulator.runtime.disk import disk_full_message, is_disk_full_error
+from aurora_lab.emulator.runtime.mysql.binaries import default_version, ensure_mysql_binaries
 
 log = logging.getLogger(__name__)
 
@@ -94,7 +94,7 @@ class LabApi:
             status, answer = error.status, {"error": error.message}
         except Exception as error:
             log.exception("the lab interface failed")
-            why = complaint(self._region.home.folder) if is_full(error) else ""
+            why = disk_full_message(self._region.home.folder) if is_disk_full_error(error) else ""
             status, answer = 500, {"error": why or "The region failed while it answered. Its log says why."}
         if isinstance(answer, bytes):
             response = HttpResponse(status, answer, {"Content-Type": "application/x-pem-file"})
@@ -246,7 +246,7 @@ class LabApi:
 
     def _mysql(self, _body: dict[str, Any]) -> dict[str, Any]:
         """Get a MySQL server onto this machine, unless one is there. Raises RuntimeUnavailableError."""
-        return {"version": binaries_of(default_version()).version}
+        return {"version": ensure_mysql_binaries(default_version()).version}
 
     def _find(self, body: dict[str, Any]) -> Instance:
         store = self._region.store
@@ -268,7 +268,7 @@ class LabApi:
                 raise LabError(str(error)) from error
         instance = self._find(body)
         worker = worker_of_instance(self._region, instance)
-        server = worker.plane.server(self._server(instance, body))
+        server = worker.plane.find_server(self._server(instance, body))
         if server is None:
             raise LabError(f"The server of {instance['DBInstanceIdentifier']} does not run.")
         actions = {"kill": server.kill, "freeze": server.freeze, "thaw": server.thaw}
@@ -320,7 +320,7 @@ class LabApi:
         instance = self._find(body)
         plane, statement = worker_of_instance(self._region, instance).plane, str(body.get("sql", ""))
         try:
-            rows = plane.mysql_rows(server_of(instance), statement, body.get("parameters") or ())
+            rows = plane.query_mysql(server_of(instance), statement, body.get("parameters") or ())
         except ClusterError as error:
             raise LabError(str(error)) from error
         return {"rows": [[_plain(value) for value in row] for row in rows]}

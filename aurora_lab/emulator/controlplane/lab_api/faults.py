@@ -4,7 +4,7 @@
     storage-node    stays down    hangs              loses its copy     catches up or is rebuilt
     az              its storage nodes and instances, in every cluster   all of them come back
     instance        once; the region brings it back  -                  lets a hanging one go on
-                    `vanish`: killed, and its clients' connections stay open without an answer until `undo`
+                    `vanish`: killed, and its clients' connections stay open without an answer until `clear_fault`
     network         `cut` of a storage node, an AZ, an instance; of a Region: nothing passes to or from others
     region          all its AZs, its API and its DSQL endpoints; data on the way to other Regions is lost
     dns             of a cluster: with `keep`, its names lead where they lead now, as for a client that
@@ -39,7 +39,7 @@ from aurora_lab.emulator.controlplane.resources.documents import (
 )
 from aurora_lab.emulator.controlplane.state.global_databases import storage_server_of
 from aurora_lab.emulator.controlplane.state.region_state import RegionState, nodes_of, outages, zone_of
-from aurora_lab.emulator.dataplane.quorum import FAULTS, NAMES
+from aurora_lab.emulator.dataplane.quorum_commit import FAULT_STATES, NODE_NAMES
 from aurora_lab.emulator.endpoints.names import cluster_endpoint, reader_endpoint
 
 if TYPE_CHECKING:
@@ -71,8 +71,8 @@ def do_fault(region: RegionState, asked: dict[str, Any]) -> dict[str, Any]:
     if kind == "network":
         kind = _kind_of(region, name)
         action = action if action == UNDO else "cut"
-    if action not in (*FAULTS, UNDO) and (kind, action) != ("instance", VANISH):
-        raise FaultError(f"What can be done is {', '.join(FAULTS)} and {UNDO}.")
+    if action not in (*FAULT_STATES, UNDO) and (kind, action) != ("instance", VANISH):
+        raise FaultError(f"What can be done is {', '.join(FAULT_STATES)} and {UNDO}.")
     if kind == "storage-node":
         cluster = _cluster(region, asked.get("cluster"))
         _on_node(region, cluster, name, action)
@@ -96,7 +96,7 @@ def _on_region(region: RegionState, name: str, kind: str, action: str) -> None:
     key = "down" if whole else "cut-off"
     names_now = set((store.get(REGION, key) or {}).get("regions", []))
     after = names_now - {name} if action == UNDO else names_now | {name}
-    zones = [f"{name}{letter}" for letter in sorted({node[0] for node in NAMES})] if whole else []
+    zones = [f"{name}{letter}" for letter in sorted({node[0] for node in NODE_NAMES})] if whole else []
     if action == UNDO:
         for zone in zones:
             _on_zone(found, zone, action)
@@ -128,19 +128,19 @@ def _on_names(region: RegionState, cluster: Cluster, action: str) -> None:
 
 
 def _on_node(region: RegionState, cluster: Cluster, node: str, action: str) -> None:
-    if node not in NAMES:
-        raise FaultError(f"There is no storage node {node!r}. There are: {', '.join(NAMES)}.")
+    if node not in NODE_NAMES:
+        raise FaultError(f"There is no storage node {node!r}. There are: {', '.join(NODE_NAMES)}.")
     engine = engine_of(cluster)
     if reason := engine.lacks.get("storage nodes"):
         raise FaultError(f"{cluster['DBClusterIdentifier']} is {engine.product}, which {reason}.")
     worker = worker_of(region, cluster)
     if action != UNDO:
-        worker.plane.nodes.fault(node, action)
-        did = FAULTS[action]
+        worker.plane.nodes.inject_fault(node, action)
+        did = FAULT_STATES[action]
     elif zone_of(region, node) in outages(region):
         raise FaultError(f"Storage node {node} is in an AZ that is out: bring back {zone_of(region, node)}.")
     else:
-        worker.plane.nodes.undo(node)
+        worker.plane.nodes.clear_fault(node)
         did = "brought back"
     worker.tell(f"Storage node {node} has been {did}.")
     worker.look_after_volume()
@@ -165,7 +165,9 @@ def _on_zone(region: RegionState, zone: str, action: str) -> None:
         for instance in worker.instances(cluster):
             if instance["AvailabilityZone"] == zone:
                 _do(worker, server_of(instance), action)
-        worker.tell(f"AZ {zone} is back." if action == UNDO else f"AZ {zone} is out ({FAULTS[action]}).")
+        worker.tell(
+            f"AZ {zone} is back." if action == UNDO else f"AZ {zone} is out ({FAULT_STATES[action]})."
+        )
         worker.look_after_volume()
         worker.wake()
     for instance in region.store.all(INSTANCE):
@@ -176,9 +178,9 @@ def _on_zone(region: RegionState, zone: str, action: str) -> None:
 def _on_nodes(worker: ClusterWorker, nodes: list[str], action: str) -> None:
     for node in nodes:
         if action == UNDO:
-            worker.plane.nodes.undo(node)
+            worker.plane.nodes.clear_fault(node)
         else:
-            worker.plane.nodes.fault(node, action)
+            worker.plane.nodes.inject_fault(node, action)
 
 
 def _on_database(region: RegionState, instance: Instance, zone: str, action: str) -> None:
@@ -196,7 +198,7 @@ def _on_instance(region: RegionState, instance: Instance, action: str) -> None:
             "An instance can be killed, paused or cut off: its data is the volume's, and it has none to lose."
         )
     worker = worker_of_instance(region, instance)
-    if action != UNDO and not worker.plane.running(server_of(instance)):
+    if action != UNDO and not worker.plane.is_running(server_of(instance)):
         raise FaultError(f"The server of {instance['DBInstanceIdentifier']} does not run.")
     if action == VANISH:
         region.router.abandon(instance["DBInstanceIdentifier"])
@@ -219,14 +221,14 @@ def _do(worker: Worker[Any], resource: str, action: str) -> None:
 
 def _kind_of(region: RegionState, name: str) -> str:
     """The kind of resource called `name`: a network fault may hit each of the three."""
-    if name in NAMES:
+    if name in NODE_NAMES:
         return "storage-node"
     return "instance" if region.store.get(INSTANCE, name) else "az"
 
 
 def _zone(region: RegionState, name: str) -> str:
     """An AZ by its name or its letter."""
-    zones = [f"{region.name}{letter}" for letter in sorted({node[0] for node in NAMES})]
+    zones = [f"{region.name}{letter}" for letter in sorted({node[0] for node in NODE_NAMES})]
     zone = f"{region.name}{name}" if len(name) == 1 else name
     if zone not in zones:
         raise FaultError(f"There is no AZ {name!r}. There are: {', '.join(zones)}.")

@@ -32,10 +32,10 @@ from aurora_lab.emulator.controlplane.security_groups.rules import closed_instan
 from aurora_lab.emulator.controlplane.state.global_databases import storage_server_of
 from aurora_lab.emulator.controlplane.state.pauses import asleep, pause_state
 from aurora_lab.emulator.controlplane.state.region_state import RegionState, zone_of
-from aurora_lab.emulator.dataplane.quorum import VolumeStatus
+from aurora_lab.emulator.dataplane.quorum_commit import VolumeStatus
 from aurora_lab.emulator.dataplane.types import ClusterError, Measurement, NotReachableError
 from aurora_lab.emulator.runtime.base import ToolError
-from aurora_lab.emulator.runtime.disk import complaint
+from aurora_lab.emulator.runtime.disk import disk_full_message
 
 
 class Gauge(Protocol):
@@ -64,7 +64,7 @@ class Measuring:
         return figures(found, running, found.connections if found else 0)
 
     def volume(self, worker: ClusterWorker) -> VolumeStatus | None:
-        return worker.plane.watch.status()
+        return worker.plane.volume_monitor.status()
 
 
 def figures(found: Measurement | None, running: bool, connections: int) -> dict[str, Any]:
@@ -90,7 +90,7 @@ def _cluster(region: RegionState, gauge: Gauge, cluster: Cluster) -> dict[str, A
     return {
         "id": cluster["DBClusterIdentifier"],
         "status": shown_status(region, cluster),
-        "problem": complaint(region.home.data) or problem(region, cluster),
+        "problem": disk_full_message(region.home.data) or problem(region, cluster),
         "engine_version": cluster["EngineVersion"],
         "master_username": cluster["MasterUsername"],
         "database": cluster.get("DatabaseName", engine_of(cluster).first_database),
@@ -125,7 +125,7 @@ def _volume(region: RegionState, worker: ClusterWorker, gauge: Gauge) -> dict[st
     volume = gauge.volume(worker)
     if volume is None:
         return None
-    used, counted_to = worker.plane.watch.bytes_used()
+    used, counted_to = worker.plane.volume_monitor.bytes_used()
     billed = billed_io(region, worker.resource_id)
     return {
         "bytes_used": used,
@@ -133,8 +133,8 @@ def _volume(region: RegionState, worker: ClusterWorker, gauge: Gauge) -> dict[st
         "billed_writes": billed["writes"],
         "bytes_counted_to": counted_to,
         "epoch": volume.epoch,
-        "write_quorum": volume.write_quorum,
-        "read_quorum": volume.read_quorum,
+        "write_quorum": volume.has_write_quorum,
+        "read_quorum": volume.has_read_quorum,
         "pgcl": volume.pgcl,
         "vcl": volume.vcl,
         "vdl": volume.vdl,
@@ -154,7 +154,7 @@ def _volume(region: RegionState, worker: ClusterWorker, gauge: Gauge) -> dict[st
 def _instance(region: RegionState, gauge: Gauge, cluster: Cluster, instance: Instance) -> dict[str, Any]:
     worker = worker_of(region, cluster)
     resource, identifier = instance["DbiResourceId"], instance["DBInstanceIdentifier"]
-    running = worker.plane.running(resource)
+    running = worker.plane.is_running(resource)
     frozen = running and resource not in worker.serving() and pause_state(instance) is None
     endpoint = (instance.get("Endpoint") or {}).get("Address")
     return {
@@ -217,7 +217,7 @@ def _database(region: RegionState, gauge: Gauge, instance: Instance) -> dict[str
         "role": "read replica" if source else "primary",
         "source": source,
         "status": shown_status(region, instance),
-        "problem": complaint(region.home.data)
+        "problem": disk_full_message(region.home.data)
         or problem(region, instance)
         or closed_instances(region).get(instance["DBInstanceIdentifier"], ""),
         "class": instance["DBInstanceClass"],
@@ -244,7 +244,7 @@ def _database(region: RegionState, gauge: Gauge, instance: Instance) -> dict[str
 
 def _server(region: RegionState, gauge: Gauge, instance: Instance, server: str, port: int) -> dict[str, Any]:
     worker = worker_of_instance(region, instance)
-    running = worker.plane.running(server)
+    running = worker.plane.is_running(server)
     frozen = running and server in worker.started and server not in worker.serving()
     return {
         "server_port": port,
@@ -326,7 +326,7 @@ class LiveView:
         try:
             for cluster in self._region.store.view(CLUSTER).values():
                 worker = worker_of(self._region, cluster)
-                volumes[worker.resource_id] = worker.plane.watch.status(memory=False)
+                volumes[worker.resource_id] = worker.plane.volume_monitor.status(with_memory=False)
             for instance in self._region.store.view(INSTANCE).values():
                 for resource in servers_of(instance):
                     self._server(worker_of_instance(self._region, instance), resource, servers)
@@ -337,7 +337,7 @@ class LiveView:
             self._servers, self._volumes = servers, volumes
 
     def _server(self, worker: Worker[Any], resource: str, servers: dict[str, Measurement]) -> None:
-        if resource not in worker.serving() or not worker.plane.running(resource):
+        if resource not in worker.serving() or not worker.plane.is_running(resource):
             return
         try:
             servers[resource] = worker.plane.measure(resource, brief=True)

@@ -27,7 +27,7 @@ from aurora_lab.emulator.controlplane.state.common import (
 from aurora_lab.emulator.controlplane.state.part import Actions
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document
-from aurora_lab.emulator.runtime.versions import number
+from aurora_lab.emulator.runtime.versions import parse_version
 
 OTHER_ENGINES = """
     custom-oracle-ee custom-oracle-ee-cdb custom-oracle-se2 custom-oracle-se2-cdb custom-sqlserver-ee
@@ -201,7 +201,7 @@ def _targets(engine: Engine, version: str, versions: Sequence[str]) -> list[Docu
             **NOT_HERE,
         }
         for target in versions
-        if engine.of_aurora and number(target) > number(version)
+        if engine.of_aurora and parse_version(target) > parse_version(version)
     ]
 
 

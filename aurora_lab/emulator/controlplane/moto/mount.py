@@ -28,7 +28,7 @@ from aurora_lab.emulator.controlplane.moto.rules import (
 from aurora_lab.emulator.controlplane.notifications import correct_events
 from aurora_lab.emulator.controlplane.security_groups.ec2 import same_names
 from aurora_lab.emulator.controlplane.state.metrics import NAMESPACE, Metrics, Sample
-from aurora_lab.emulator.runtime.later import botocore_model
+from aurora_lab.emulator.runtime.lazy_imports import botocore_model
 
 if TYPE_CHECKING:
     from _typeshed.wsgi import WSGIApplication, WSGIEnvironment

@@ -16,7 +16,7 @@ from aurora_lab.emulator.controlplane.pgwire.messages import (
     text,
 )
 from aurora_lab.emulator.dataplane.connections import Address
-from aurora_lab.emulator.runtime.later import scramp
+from aurora_lab.emulator.runtime.lazy_imports import scramp
 
 MECHANISM = "SCRAM-SHA-256"
 CLEARTEXT, SASL, SASL_CONTINUE, SASL_FINAL, WELCOME = (

@@ -1,7 +1,7 @@
 """RestoreDBClusterFromSnapshot with the ARN of a DB snapshot: an RDS database becomes an Aurora cluster.
 
 Both kinds of snapshots have the same format. Only Aurora's functions are missing in the volume:
-`dataplane/own_sql.py` adds them when its first writer starts.
+`dataplane/system_objects.py` adds them when its first writer starts.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from aurora_lab.emulator.controlplane.state.keys import require_key
 from aurora_lab.emulator.controlplane.state.part import Actions
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import picked
-from aurora_lab.emulator.dataplane.archive import copy_image
+from aurora_lab.emulator.dataplane.images import copy_image
 
 
 class MigrationActions(Actions):

@@ -32,10 +32,10 @@ from aurora_lab.emulator.controlplane.snapshots import OF_INSTANCES, Keeper, put
 from aurora_lab.emulator.controlplane.state.clock import timestamp
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import picked
-from aurora_lab.emulator.dataplane.archive import BackupError, Image, copy_image, make_image
-from aurora_lab.emulator.dataplane.database import DatabasePlane
-from aurora_lab.emulator.dataplane.log_copies import PARTIAL, finished
+from aurora_lab.emulator.dataplane.images import BackupError, ImageManifest, copy_image, create_image
+from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
 from aurora_lab.emulator.dataplane.types import ClusterError
+from aurora_lab.emulator.dataplane.wal_files import PARTIAL_SUFFIX, complete_segments
 
 OF_THE_INSTANCE = (
     "AllocatedStorage",
@@ -100,7 +100,7 @@ def show_snapshot(region: RegionState, snapshot: InstanceSnapshot) -> dict[str, 
     return shown | {"Status": "creating"} if snapshot["Status"] == "copying" else shown
 
 
-# Images of an RDS DB instance's data, which DB snapshots consist of, in the format of `dataplane/archive.py`.
+# Images of an RDS DB instance's data, which DB snapshots consist of, in the format of `dataplane/wal_archive.py`.
 #
 # An Aurora cluster's image is made from its storage nodes' log. An instance with its own disk needs a base backup,
 # and the log that is written meanwhile.
@@ -109,7 +109,7 @@ OPTIONS = ("--checkpoint=fast", "--wal-method=stream", "--no-sync", "--no-manife
 _START = re.compile(r"START WAL LOCATION: .*\(file ([0-9A-F]{24})\)")
 
 
-def take_image(plane: DatabasePlane, server: str, target: Path) -> None:
+def take_image(plane: RdsInstancePlane, server: str, target: Path) -> None:
     """Make `target` an image of the data of a running server, with all that was committed before the call.
 
     Does nothing if `target` exists. Raises NotReachableError, ToolError, ClusterError.
@@ -117,20 +117,20 @@ def take_image(plane: DatabasePlane, server: str, target: Path) -> None:
     if target.exists():
         return
     servers, layout = plane.servers, plane.layout
-    work = layout.new(layout.volume / "base")
+    work = layout.temp_path(layout.volume / "base")
     source = servers.primary_conninfo("snapshot", server.lower())
     try:
-        servers.runtime.tool(layout.folder, "pg_basebackup", "-D", str(work), "-d", source, *OPTIONS)
+        servers.runtime.run_tool(layout.folder, "pg_basebackup", "-D", str(work), "-d", source, *OPTIONS)
         label = _START.search((work / "backup_label").read_text(encoding="utf-8"))
-        log = finished(work / "pg_wal")
+        log = complete_segments(work / "pg_wal")
         if label is None or not log:
             raise ClusterError(f"The base backup of {server} has no log.")
         # The newest segment may be incomplete, but no replay has to reach its end.
         end = log[-1]
-        end.rename(end.with_name(end.name + PARTIAL))
-        image = Image(label[1], end.name, layout.limits().ever)
+        end.rename(end.with_name(end.name + PARTIAL_SUFFIX))
+        image = ImageManifest(label[1], end.name, layout.writer_limits().highest)
         servers.runtime.flush(work)
-        make_image(servers.runtime, work, work / "pg_wal", image, target)
+        create_image(servers.runtime, work, work / "pg_wal", image, target)
     finally:
         servers.runtime.remove_tree(work)
 
@@ -198,7 +198,7 @@ class DatabaseSnapshots(Keeper[InstanceSnapshot]):
             event = "RDS-EVENT-0091"
         else:
             plane, event = worker_of_instance(self.region, instance).plane, "RDS-EVENT-0042"
-            assert isinstance(plane, DatabasePlane)
+            assert isinstance(plane, RdsInstancePlane)
             self.region.runtime.make_folder(self.folder(snapshot).parent)
             take_image(plane, server_of(instance), self.folder(snapshot))
         with self.region.store.transaction():

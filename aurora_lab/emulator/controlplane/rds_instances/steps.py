@@ -69,17 +69,17 @@ from aurora_lab.emulator.controlplane.resources.documents import (
 from aurora_lab.emulator.controlplane.state.clock import timestamp
 from aurora_lab.emulator.controlplane.state.region_state import RegionState, outages
 from aurora_lab.emulator.controlplane.store import Document
-from aurora_lab.emulator.dataplane.archive import BackupError
-from aurora_lab.emulator.dataplane.database import DatabasePlane
+from aurora_lab.emulator.dataplane.images import BackupError
+from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
 from aurora_lab.emulator.dataplane.types import (
     InstanceSpec,
-    Master,
+    MasterUser,
     NotReachableError,
     ParameterError,
-    Source,
+    RestoreSource,
 )
 from aurora_lab.emulator.runtime.base import ServerStartError
-from aurora_lab.emulator.runtime.unwanted import ended_if
+from aurora_lab.emulator.runtime.cancellation import cancel_when
 
 # Parameters of RDS DB instances: writes the values of their DB parameter groups for their servers.
 
@@ -137,7 +137,7 @@ def _made(worker: DatabaseWorker, member: Instance) -> bool:
     if source_of(member) is not None:
         return worker.background.start(server, lambda: _created_replica(worker, member))
     try:
-        with ended_if(partial(_is_deleting, worker, member), worker.plane.abandon):
+        with cancel_when(partial(_is_deleting, worker, member), worker.plane.abort_operation):
             make_volume(worker, member)
     except BackupError as error:
         if _is_deleting(worker, member):
@@ -145,10 +145,10 @@ def _made(worker: DatabaseWorker, member: Instance) -> bool:
         worker.tell(f"The DB instance could not be restored: {error}", "failure")
         settled(worker, member, "incompatible-restore")
         return True
-    if not worker.plane.running(server):
-        worker.database.set_synchronous(server, None)
+    if not worker.plane.is_running(server):
+        worker.database.set_synchronous_standby(server, None)
     start_primary(worker, member)
-    worker.database.strip(server)
+    worker.database.drop_aurora_functions(server)
     if member["_lab"]["standby"]:
         make_standby(worker, reread(worker, member))
     worker.retain_wal(member)
@@ -184,7 +184,7 @@ def _delete(worker: DatabaseWorker, member: Instance) -> bool:
         if replica["DBInstanceStatus"] not in ("deleting", "creating"):
             part(worker, replica)
             return True
-    if replicas or (source_of(member) is None and worker.backup.archive.is_needed()):
+    if replicas or (source_of(member) is None and worker.backup.archive.is_needed_for_restore()):
         return False
     for server in servers_of(member):
         worker.set_serving(server, False)
@@ -236,7 +236,7 @@ def _modify(worker: DatabaseWorker, member: Instance) -> bool:
     if member["MultiAZ"] and not private["standby"]:
         note(worker, member, standby=new_server(worker.region))
     elif not member["MultiAZ"] and (standby := private["standby"]):
-        worker.database.set_synchronous(server_of(member), None)
+        worker.database.set_synchronous_standby(server_of(member), None)
         worker.plane.remove(standby["resource"], keep_volume=False)
         worker.started.discard(standby["resource"])
         note(worker, member, standby=None, synchronous=False)
@@ -258,7 +258,7 @@ def _stop(worker: DatabaseWorker, member: Instance) -> bool:
     if awaits_snapshot(worker, member):
         return False
     worker.background.wait()
-    if worker.backup.archive.window() is None:
+    if worker.backup.archive.restore_window() is None:
         worker.seal_backup(member)  # The first base backup needs a running server.
     stop_servers(worker, member)
     worker.seal_backup(member)
@@ -312,7 +312,7 @@ def _keep_primary(worker: DatabaseWorker, member: Instance) -> bool:
         start_primary(worker, member)
         return True
     standby = private["standby"]["resource"] if private["standby"] else ""
-    ready = worker.plane.running(standby) and not worker.lost(standby)
+    ready = worker.plane.is_running(standby) and not worker.lost(standby)
     if private["synchronous"] and ready and can_run(worker, member, standby):
         begin_database_failover(worker.region, member, planned=False)
         return True
@@ -334,7 +334,7 @@ def _keep_standby(worker: DatabaseWorker, member: Instance) -> bool:
         # No commit may wait for a standby that doesn't answer: the database continues with one copy.
         log.warning("the standby of %s is lost and is made again", member["DBInstanceIdentifier"])
         note(worker, member, synchronous=False)
-        worker.database.set_synchronous(server_of(member), None)
+        worker.database.set_synchronous_standby(server_of(member), None)
         worker.end(standby)
         return True
     if (private["synchronous"] and standby in worker.started) or not can_run(worker, member, standby):
@@ -344,12 +344,12 @@ def _keep_standby(worker: DatabaseWorker, member: Instance) -> bool:
 
 def _keep_replica(worker: DatabaseWorker, member: Instance) -> bool:
     server, source = server_of(member), worker.source(member)
-    if source is None or not worker.plane.running(server_of(source)) or source["_lab"]["failover"]:
+    if source is None or not worker.plane.is_running(server_of(source)) or source["_lab"]["failover"]:
         return False
     if not can_run(worker, member, server):
         return False
     led = member["_lab"].get("follows") == server_of(source)
-    if led and server in worker.started and worker.plane.running(server):
+    if led and server in worker.started and worker.plane.is_running(server):
         return False
     return worker.background.start(server, lambda: lead_replica(worker, member))
 
@@ -424,7 +424,7 @@ def _require_zone(worker: DatabaseWorker, member: Instance, server: str) -> None
 def lead_replica(worker: DatabaseWorker, member: Instance) -> bool:
     """Make a replica follow its source's present primary; False if there is none at the moment."""
     source = worker.source(member)
-    if source is None or not worker.plane.running(server_of(source)):
+    if source is None or not worker.plane.is_running(server_of(source)):
         return False
     server = server_of(member)
     _require_zone(worker, member, server)
@@ -452,7 +452,7 @@ def start_all(worker: DatabaseWorker, member: Instance) -> None:
 
 def at_boot(worker: DatabaseWorker, member: Instance) -> Instance:
     """The document for a server's start. If the server isn't running, all changed parameters take effect."""
-    if worker.plane.running(server_of(member)):
+    if worker.plane.is_running(server_of(member)):
         return member
     groups = {"cluster": NO_CLUSTER, "instance": member["DBParameterGroups"][0]["DBParameterGroupName"]}
     private: InstancePrivate = {**member["_lab"], "booted_at": worker.region.now(), "booted_groups": groups}
@@ -478,8 +478,8 @@ def start_primary(worker: DatabaseWorker, member: Instance) -> None:
     """Start the server that the instance's name leads to, or take it over if it is running."""
     server = server_of(member)
     _require_zone(worker, member, server)
-    if not worker.plane.running(server) and not member["_lab"]["synchronous"]:
-        worker.database.set_synchronous(server, None)
+    if not worker.plane.is_running(server) and not member["_lab"]["synchronous"]:
+        worker.database.set_synchronous_standby(server, None)
     booting = at_boot(worker, member)
     spec = worker.server_spec(booting)
     with _another_port(worker, member, server):
@@ -496,7 +496,7 @@ def make_standby(worker: DatabaseWorker, member: Instance) -> None:
     with _another_port(worker, member, standby):
         worker.plane.start_reader(worker.server_spec(member, standby), worker.server_spec(member))
     worker.watch(standby)
-    worker.database.set_synchronous(server, standby)
+    worker.database.set_synchronous_standby(server, standby)
 
     def synchronous(item: Instance) -> None:
         if server_of(item) == server:
@@ -511,7 +511,7 @@ def _another_port(worker: DatabaseWorker, member: Instance, server: str) -> Iter
     try:
         yield
     except ServerStartError:
-        if not worker.plane.running(server):
+        if not worker.plane.is_running(server):
             port = worker.region.free_port()
             named = server == server_of(member)
 
@@ -536,8 +536,8 @@ def part(worker: DatabaseWorker, replica: Instance) -> None:
     worker.set_serving(server, False)
     worker.started.discard(server)
     target = worker.region.plane(plane)
-    assert isinstance(target, DatabasePlane)
-    worker.database.split_off(worker.server_spec(replica), target)
+    assert isinstance(target, RdsInstancePlane)
+    worker.database.promote_read_replica(worker.server_spec(replica), target)
 
     def parted(item: Instance) -> None:
         item.pop("ReadReplicaSourceDBInstanceIdentifier", None)
@@ -572,14 +572,14 @@ def reread(worker: DatabaseWorker, member: Instance) -> Instance:
 def make_volume(worker: DatabaseWorker, member: Instance) -> None:
     """Make the first data of an instance; does nothing if there is some. Raises BackupError."""
     private = member["_lab"]
-    master = Master(member["MasterUsername"], private["master_password"] or "")
+    master = MasterUser(member["MasterUsername"], private["master_password"] or "")
     restore = private.get("restore")
     if restore is None:
         worker.database.create_volume(master, member.get("DBName"))
         if member["BackupRetentionPeriod"]:
-            worker.backup.begin()
+            worker.backup.initialize()
         return
-    worker.database.restore_volume(Source(_image(worker, restore), restore.get("until")), master)
+    worker.database.restore_volume(RestoreSource(_image(worker, restore), restore.get("until")), master)
     # That template has the storage nodes' log.
     worker.database.backup.archive.delete()
 
@@ -646,7 +646,7 @@ def awaits_snapshot(worker: DatabaseWorker, member: Instance) -> bool:
         return False
     if snapshot["DbiResourceId"] != member["DbiResourceId"]:
         return False  # It was made later, with the same name.
-    if not worker.plane.running(server_of(member)):
+    if not worker.plane.is_running(server_of(member)):
         start_primary(worker, member)
     return True
 
@@ -657,7 +657,7 @@ def apply_parameters(worker: DatabaseWorker, members: Family) -> bool:
     if changes == worker.parameters_written_at:
         return False
     for member in members:
-        if member["DBInstanceStatus"] != "available" or not worker.plane.running(server_of(member)):
+        if member["DBInstanceStatus"] != "available" or not worker.plane.is_running(server_of(member)):
             continue
         private, state = member["_lab"], _written(worker, member)
         status = _status(worker, member, state)
@@ -684,11 +684,11 @@ def _written(worker: DatabaseWorker, member: Instance) -> InstancePrivate:
     waiting, failed = private.get("waiting_for_restart", False), private.get("parameters_failed", False)
     if parameters != private.get("parameters"):
         try:
-            waiting, failed = bool(worker.plane.apply(spec)), False
+            waiting, failed = bool(worker.plane.apply_parameters(spec)), False
             for standby in list(servers_of(member))[1:]:
                 # A server that does not answer reads them when it is rebuilt.
                 with suppress(NotReachableError):
-                    worker.plane.apply(worker.server_spec(member, standby))
+                    worker.plane.apply_parameters(worker.server_spec(member, standby))
         except ParameterError:
             log.exception("parameters of %s were not applied", member["DBInstanceIdentifier"])
             failed = True

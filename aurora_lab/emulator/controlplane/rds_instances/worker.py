@@ -23,9 +23,10 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     source_of,
 )
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.dataplane.archive import BackupError
-from aurora_lab.emulator.dataplane.database import DatabaseBackup, DatabasePlane
-from aurora_lab.emulator.dataplane.plane import Pulse
+from aurora_lab.emulator.dataplane.health_check import WalSample
+from aurora_lab.emulator.dataplane.images import BackupError
+from aurora_lab.emulator.dataplane.rds_backup import RdsWalArchiver
+from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
 from aurora_lab.emulator.dataplane.types import ClusterError, InstanceSpec, Measurement
 from aurora_lab.emulator.runtime.base import ToolError
 
@@ -42,12 +43,12 @@ class DatabaseWorker(Worker[Family]):
 
     def __init__(self, region: RegionState, resource_id: str, next_step: NextStep) -> None:
         super().__init__(region, resource_id, next_step)
-        assert isinstance(self.plane, DatabasePlane)
+        assert isinstance(self.plane, RdsInstancePlane)
         self.database = self.plane
         folder = region.home.bucket / "db-backups" / resource_id.lower()
-        self.backup = DatabaseBackup(region.runtime, self.database, folder)
-        self.backup.archive.in_use = self._is_being_restored
-        self._backed_up: tuple[Pulse | None, float] = (None, 0.0)
+        self.backup = RdsWalArchiver(region.runtime, self.database, folder)
+        self.backup.archive.has_pending_restore = self._is_being_restored
+        self._backed_up: tuple[WalSample | None, float] = (None, 0.0)
         """The primary's figures when the backup was last brought up to date, and until when that is enough."""
 
     def current(self) -> Family | None:
@@ -72,11 +73,11 @@ class DatabaseWorker(Worker[Family]):
     def sample(self, charge: Family, instances: list[Instance]) -> None:  # noqa: ARG002
         """Record the metrics of all that was measured just now."""
         self.meters.sample(None, instances)
-        pulse, (known, until) = self.plane.pulse(), self._backed_up
+        pulse, (known, until) = self.plane.last_wal_sample(), self._backed_up
         if pulse is None or pulse != known or monotonic() > until or not self.quiet.reached():
             self.look_after_volume()
-        elif self.backup.archive.window() is not None:
-            self.backup.archive.note_nothing_new(pulse.at)
+        elif self.backup.archive.restore_window() is not None:
+            self.backup.archive.extend_restore_window(pulse.at)
 
     def may_be_quiet(self, charge: Family) -> bool:
         return all(map(_is_at_ease, charge))
@@ -117,27 +118,27 @@ class DatabaseWorker(Worker[Family]):
         """Archive the last commits of an instance that stops. If that fails, each restore tries again."""
         if member["BackupRetentionPeriod"]:
             try:
-                self.backup.seal(server_of(member))
+                self.backup.archive_and_flush(server_of(member))
             except (ClusterError, ToolError, OSError) as error:
                 log.warning("the backup of %s is not up to date: %s", member["DBInstanceIdentifier"], error)
             self._report_shrinking(member)
 
     def _report_shrinking(self, member: Instance) -> None:
         emit = partial(self.tell, category="backup")
-        self.backup.archive.report_shrinking(earliest_moment(self.region, member), emit)
+        self.backup.archive.emit_shrink_event(earliest_moment(self.region, member), emit)
 
     def _tend_backup(self) -> None:
-        member, pulse = self.primary(), self.plane.pulse()
+        member, pulse = self.primary(), self.plane.last_wal_sample()
         if member is not None and member["DBInstanceStatus"] == "stopped":
             self.seal_backup(member)  # Earlier releases didn't, when they stopped it.
         if member is None or member["DBInstanceStatus"] != "available" or member["_lab"]["failover"]:
             return
         primary, *standbys = servers_of(member)
-        if not self.plane.running(primary):
+        if not self.plane.is_running(primary):
             return
         if member["BackupRetentionPeriod"]:
             answering = [each for each in standbys if not self.silent(each)]
-            done = self.backup.tend(primary, earliest_moment(self.region, member), answering)
+            done = self.backup.reconcile(primary, earliest_moment(self.region, member), answering)
             self._report_shrinking(member)
             if not done:
                 return
@@ -154,7 +155,7 @@ class DatabaseWorker(Worker[Family]):
         A newly associated parameter group takes effect at the next reboot.
         """
         region, server = self.region, server or server_of(member)
-        _, booted = as_booted(None, member, lambda _: self.plane.running(server_of(member)))
+        _, booted = as_booted(None, member, lambda _: self.plane.is_running(server_of(member)))
         return InstanceSpec(
             identifier=member["DBInstanceIdentifier"],
             resource_id=server,
@@ -172,7 +173,7 @@ class DatabaseWorker(Worker[Family]):
         """Whether a server that this worker has seen alive is dead, or has not answered for too long."""
         if server not in self.started:
             return False
-        return not self.plane.running(server) or self.unresponsive(server)
+        return not self.plane.is_running(server) or self.unresponsive(server)
 
 
 def _is_at_ease(member: Instance) -> bool:
@@ -197,7 +198,7 @@ def export_moment(region: RegionState, resource: str, name: str, target: Path, u
     if member is None:
         raise BackupError(f"The DB instance {name} is gone, and its backup with it.")
     region.runtime.make_folder(target.parent)
-    source.backup.export(target, server_of(member), until)
+    source.backup.export_image(target, server_of(member), until)
 
 
 def restores_folder(region: RegionState, resource_id: str) -> Path:
@@ -212,7 +213,7 @@ def restorable(region: RegionState, instance: Instance) -> tuple[float, float] |
     )
     if not isinstance(worker, DatabaseWorker):
         return None
-    found = worker.backup.archive.window()
+    found = worker.backup.archive.restore_window()
     if found is None:
         return None
     first = max(found[0], earliest_moment(region, instance))

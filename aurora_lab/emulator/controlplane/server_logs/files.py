@@ -26,7 +26,7 @@ from aurora_lab.emulator.controlplane.engines.known import engine_of
 from aurora_lab.emulator.controlplane.engines.postgresql import AuroraPostgreSql
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.controlplane.resources.documents import Cluster, Instance, server_of
-from aurora_lab.emulator.dataplane.upgrading import UPGRADE_LOGS
+from aurora_lab.emulator.dataplane.upgrading import UPGRADE_LOGS_DIR
 
 ENTRY = AuroraPostgreSql.log_entry
 NAME = "error/postgresql.log.%Y-%m-%d-%H00"
@@ -66,7 +66,7 @@ def log_of(home: Home, instance: Instance, cluster: Cluster | None) -> Path:
 
 def upgrade_logs(log: Path) -> dict[str, Path]:
     """The logs of upgrades of the server with this log, by their names in RDS."""
-    folder = log.with_suffix(".d") / UPGRADE_LOGS
+    folder = log.with_suffix(".d") / UPGRADE_LOGS_DIR
     return {f"error/{file.name}": file for file in sorted(folder.glob("*"))}
 
 

@@ -9,7 +9,7 @@ from aurora_lab.emulator.controlplane.resources.documents import Cluster, find_c
 from aurora_lab.emulator.controlplane.resources.shapes import BlueGreenDeployment
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Kind
-from aurora_lab.emulator.runtime.versions import number
+from aurora_lab.emulator.runtime.versions import parse_version
 
 
 class DeploymentPrivate(TypedDict, total=False):
@@ -73,4 +73,4 @@ def green_version(region: RegionState, cluster: Cluster) -> str | None:
         return None
     wanted = str(private["wanted"]["EngineVersion"])
     other = find_cluster(region.store, private["green"])
-    return wanted if other is None else max(other["EngineVersion"], wanted, key=number)
+    return wanted if other is None else max(other["EngineVersion"], wanted, key=parse_version)

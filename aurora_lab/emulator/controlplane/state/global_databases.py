@@ -28,7 +28,7 @@ from aurora_lab.emulator.controlplane.resources.documents import (
 from aurora_lab.emulator.controlplane.resources.shapes import GlobalCluster
 from aurora_lab.emulator.controlplane.state.region_state import LOWER, RegionState, random_id
 from aurora_lab.emulator.controlplane.store import Document, Kind, Store
-from aurora_lab.emulator.dataplane.layout import STORAGE
+from aurora_lab.emulator.dataplane.layout import STORAGE_SERVER_PREFIX
 from aurora_lab.emulator.endpoints.dns import Record, Target
 
 
@@ -82,7 +82,7 @@ def storages(store: Store) -> dict[str, int]:
 
 def new_storage(region: RegionState) -> dict[str, Any]:
     """A name and a port for a new storage server. Raises NoPortError."""
-    return {"resource": f"{STORAGE}{random_id(16, LOWER)}", "port": region.free_port()}
+    return {"resource": f"{STORAGE_SERVER_PREFIX}{random_id(16, LOWER)}", "port": region.free_port()}
 
 
 def global_of(region: RegionState, cluster: Cluster) -> GlobalDatabase | None:

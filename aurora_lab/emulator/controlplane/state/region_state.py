@@ -35,7 +35,7 @@ from aurora_lab.emulator.controlplane.state.metrics import Metrics
 from aurora_lab.emulator.controlplane.state.pauses import Sleepers
 from aurora_lab.emulator.controlplane.store import Document, Kind, Store, Watcher
 from aurora_lab.emulator.dataplane.plane import ClusterPlane
-from aurora_lab.emulator.dataplane.quorum import NAMES
+from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from aurora_lab.emulator.endpoints.addresses import (
     ADDRESSES_TRIED,
     EVERYWHERE,
@@ -570,7 +570,7 @@ def is_down(region: RegionState) -> bool:
 
 def nodes_of(zone: str) -> list[str]:
     """The storage nodes in an AZ, as `us-west-2a`."""
-    return [node for node in NAMES if node[0] == zone[-1:]]
+    return [node for node in NODE_NAMES if node[0] == zone[-1:]]
 
 
 def zone_of(region: RegionState, node: str) -> str:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from aurora_lab.emulator.runtime.patience import Patience
+from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 
 class Retries:
@@ -11,11 +11,11 @@ class Retries:
     def __init__(self, seconds: float) -> None:
         """`seconds`: after that long with nothing but failures, a step is given up."""
         self._seconds = seconds
-        self._left: dict[str, Patience] = {}
+        self._left: dict[str, StallTimeout] = {}
 
     def end(self, name: str) -> bool:
         """Note that a step has failed again. Returns whether it is given up now."""
-        if not self._left.setdefault(name, Patience(self._seconds)).ends():
+        if not self._left.setdefault(name, StallTimeout(self._seconds)).expired():
             return False
         self.over(name)
         return True

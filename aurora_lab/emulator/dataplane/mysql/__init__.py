@@ -1,1 +1,1 @@
-"""The servers of an Aurora MySQL cluster, as `plane.py` describes them."""
+"""The data plane of Aurora MySQL clusters. `plane.py` is the entry point."""

@@ -1,10 +1,11 @@
-"""The continuous backup of an Aurora MySQL volume: copies of it, and every binary log file since the first.
+"""The continuous backup of an Aurora MySQL volume, with base backups and all binlog files since the first.
 
-    bases/NAME      a data directory on which no server ever runs; the first base is the template
-    log/FILE        a binary log file, linked as soon as it exists: so the backup has what the writer has. Its number
-                    is the writer's, unless the log was reset
-    backup.json     the bases, as for PostgreSQL (`archive.py`); `end_log` is empty if the log before doesn't lead to it
-    end.json        the writer's newest log file and its size when log was last taken: a replay has to get that far
+    bases/NAME      a data directory that no server ever runs on. The first base backup is the template
+    log/FILE        a binlog file, hard-linked as soon as it exists, so the backup has all that the writer has.
+                    It has the writer's file number, unless the binlog was reset
+    backup.json     the base backups, as for PostgreSQL (`wal_archive.py`). `end_log` is empty if replaying the
+                    earlier binlog doesn't produce that base backup
+    end.json        the writer's newest binlog file and its size when last archived. A replay must reach that
 
 An image, from which a volume is restored (`replay.py`), has the folders `base` and `log`, and `end.json`.
 """
@@ -12,286 +13,222 @@ An image, from which a volume is restored (`replay.py`), has the folders `base` 
 from __future__ import annotations
 
 import json
-import logging
 import os
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import asdict, dataclass
 from pathlib import Path
 from time import time
 
-from aurora_lab.emulator.dataplane.archive import MOST_BASES, Archive, Base
-from aurora_lab.emulator.dataplane.configuration import as_json
-from aurora_lab.emulator.dataplane.layout import copy_file, link, link_tree
-from aurora_lab.emulator.dataplane.mysql.binlog import continues, log_files, name, number
+from aurora_lab.emulator.dataplane.configuration import format_json
+from aurora_lab.emulator.dataplane.hard_links import copy_atomically, link_or_copy, link_tree
+from aurora_lab.emulator.dataplane.mysql.binlog import (
+    binlog_name,
+    binlog_number,
+    is_continuation,
+    list_binlog_files,
+)
+from aurora_lab.emulator.dataplane.mysql.binlog_generations import current_generation, detect_generation
 from aurora_lab.emulator.dataplane.mysql.servers import MySqlServers
+from aurora_lab.emulator.dataplane.wal_archive import MAX_BASE_BACKUPS, BackupArchive, BaseBackup
 
-__all__ = ["Era", "MySqlArchive", "MySqlBackup", "follow", "followed", "forget_log", "log_files", "present"]
-
-BASE_BYTES = 256 << 20
-"""The least log between two bases; replaying it takes some seconds."""
-END = "end.json"
-_RETENTION = "SELECT MAX(value) FROM mysql.rds_configuration WHERE name = 'binlog retention hours'"
-log = logging.getLogger(__name__)
+MIN_BYTES_BETWEEN_BASES = 256 << 20
+"""The minimum amount of binlog between two base backups. Replaying it takes a few seconds."""
+END_FILE = "end.json"
+_RETENTION_QUERY = "SELECT MAX(value) FROM mysql.rds_configuration WHERE name = 'binlog retention hours'"
 
 
-class MySqlArchive(Archive):
-    """One backup. Safe to share between threads."""
+class MySqlArchive(BackupArchive):
+    """The stored files of one continuous backup. Thread-safe."""
 
-    def logs(self, first: str = "") -> list[Path]:
-        """The log files from `first` on, the oldest first."""
-        return [file for file in log_files(self.log) if file.name >= first]
+    def binlog_files(self, first: str = "") -> list[Path]:
+        """Return the archived binlog files from `first` on, oldest first."""
+        return [file for file in list_binlog_files(self.segment_dir) if file.name >= first]
 
-    def log_bytes(self, since: str = "") -> int:
-        return sum(file.stat().st_size for file in self.logs(since))
+    def archived_bytes(self, since: str = "") -> int:
+        return sum(file.stat().st_size for file in self.binlog_files(since))
 
-    def record_end(self, file: str, size: int) -> None:
-        if read_end(self.folder) != (file, size):
-            self.runtime.write(self.folder / END, as_json({"file": file, "size": size}))
+    def record_binlog_end(self, file: str, size: int) -> None:
+        if read_binlog_end(self.folder) != (file, size):
+            self.runtime.write(self.folder / END_FILE, format_json({"file": file, "size": size}))
 
-    def _kept(self, bases: list[Base]) -> tuple[Base, ...]:
-        """As for PostgreSQL. One that a backtrack made stays until `prune`: it can't be had from those before."""
-        while len(bases) > MOST_BASES:
-            middle = [each for each in range(1, len(bases) - 1) if bases[each].end_log]
-            if not middle:
+    def _thin_bases(self, bases: list[BaseBackup]) -> tuple[BaseBackup, ...]:
+        """Thin out the base backups as for PostgreSQL.
+
+        One that a backtrack created stays until `prune`, because it can't be derived from earlier ones.
+        """
+        while len(bases) > MAX_BASE_BACKUPS:
+            removable = [index for index in range(1, len(bases) - 1) if bases[index].end_log]
+            if not removable:
                 break
-            del bases[min(middle, key=lambda each: bases[each + 1].at - bases[each - 1].at)]
+            del bases[min(removable, key=lambda index: bases[index + 1].at - bases[index - 1].at)]
         return tuple(bases)
 
-    def _bytes_from(self, first_log: str) -> int:
-        return self.log_bytes(first_log)
+    def _bytes_from(self, first_segment: str) -> int:
+        return self.archived_bytes(first_segment)
 
-    def _make_image(self, base: Base, target: Path) -> None:
-        making = target.with_name(f".{target.name}.new-{os.urandom(4).hex()}")
-        self.runtime.make_folder(making)
-        link_tree(Path(base.data), making / "base")
-        self.runtime.make_folder(making / "log")
-        # Before the log, which only grows.
-        if (end := read_end(self.folder)) is not None and end[0] >= base.first_log:
-            self.runtime.write(making / END, as_json({"file": end[0], "size": end[1]}))
-        for file in self.logs(base.first_log):
-            # A copy, because the writer goes on writing to the newest file.
-            copy_file(file, making / "log" / file.name)
-        making.rename(target)
+    def _create_image(self, base: BaseBackup, target: Path) -> None:
+        staging = target.with_name(f".{target.name}.new-{os.urandom(4).hex()}")
+        self.runtime.make_folder(staging)
+        link_tree(Path(base.data), staging / "base")
+        self.runtime.make_folder(staging / "log")
+        # Record the end before copying the binlog, which only grows.
+        if (end := read_binlog_end(self.folder)) is not None and end[0] >= base.first_log:
+            self.runtime.write(staging / END_FILE, format_json({"file": end[0], "size": end[1]}))
+        for file in self.binlog_files(base.first_log):
+            # Copy instead of linking, because the writer keeps appending to the newest file.
+            copy_atomically(file, staging / "log" / file.name)
+        staging.rename(target)
 
-    def _belongs(self, base: Path) -> bool:
+    def _is_valid_base(self, base: Path) -> bool:
         return base.is_dir()
 
-    def _forget(self, first_log: str) -> None:
-        # A replay wouldn't notice the gap, so the log of a recorded base stays.
-        first = min(first_log, self.contents().bases[0].first_log)
-        for file in log_files(self.log):
+    def _remove_segments_before(self, first_segment: str) -> None:
+        # Keep the binlog of every recorded base backup, because a replay wouldn't notice the gap.
+        first = min(first_segment, self.manifest().bases[0].first_log)
+        for file in list_binlog_files(self.segment_dir):
             if file.name < first:
                 file.unlink()
 
 
-def read_end(folder: Path) -> tuple[str, int] | None:
-    """The file and the position at which the log of a backup or an image ends. Earlier releases recorded none."""
+def read_binlog_end(folder: Path) -> tuple[str, int] | None:
+    """Return the file and position at which the binlog of a backup or image ends.
+
+    Returns None for backups from earlier releases, which didn't record it.
+    """
     with suppress(FileNotFoundError, ValueError):  # it isn't flushed, so a power cut may leave it empty
-        end = json.loads((folder / END).read_text(encoding="utf-8"))
+        end = json.loads((folder / END_FILE).read_text(encoding="utf-8"))
         return end["file"], end["size"]
     return None
 
 
 class MySqlBackup:
-    """Takes the backup of one cluster. Safe to share between threads."""
+    """Maintains the continuous backup of one cluster. Thread-safe."""
 
     def __init__(self, servers: MySqlServers, archive: MySqlArchive) -> None:
         self.archive = archive
         self._servers = servers
-        self._taking = threading.RLock()
-        """Held while a base is made, which `prune` would take for rubbish."""
+        self._lock = threading.RLock()
+        """Held while a base backup is created, because `prune` would remove it as stale."""
 
-    def begin(self) -> None:
-        """Begin the backup of a new volume: its template is the first base."""
-        birth = self._servers.layout.birth()
-        if birth is not None:
-            self.archive.begin(Base(str(birth.template), "binlog.000001", "", time()))
+    def start_from_template(self) -> None:
+        """Start the backup of a new volume, with its template as the first base backup."""
+        record = self._servers.layout.bootstrap_record()
+        if record is not None:
+            self.archive.initialize(BaseBackup(str(record.template), "binlog.000001", "", time()))
 
     @contextmanager
-    def starting_over(self) -> Iterator[None]:
-        """Remove the backup, and let nobody copy the volume while that is made again."""
-        with self._taking:
+    def resetting(self) -> Iterator[None]:
+        """Delete the backup, and block copies of the volume while the caller recreates it."""
+        with self._lock:
             self.archive.delete()
             yield
 
-    def begin_with(self, data: Path) -> None:
-        """Begin the backup of a restored volume with a copy of its data."""
+    def start_from_data(self, data: Path) -> None:
+        """Start the backup of a restored volume, with a copy of `data` as the first base backup."""
         self.archive.delete()
-        with self._taking:
-            self.archive.begin(self._copy_of(data, "binlog.000001"))
+        with self._lock:
+            self.archive.initialize(self._copy_as_base(data, "binlog.000001"))
 
-    def continue_with(self, data: Path) -> None:
-        """Add a copy of a volume that was set back, whose log begins after the newest file of the backup."""
-        newest = self.archive.logs()[-1].name
-        # The next log file gets a number that the backup doesn't have yet.
-        (data / present(self._servers).at_writer(newest)).touch()
-        with self._taking:
-            self.archive.add_base(self._copy_of(data, name(number(newest) + 1)))
+    def add_backtracked_base(self, data: Path) -> None:
+        """Add a copy of a backtracked volume as a base backup. Its binlog starts after the newest archived file."""
+        newest = self.archive.binlog_files()[-1].name
+        # This makes the server give its next binlog file a number that the backup doesn't have yet.
+        (data / current_generation(self._servers).writer_name(newest)).touch()
+        with self._lock:
+            self.archive.add_base(self._copy_as_base(data, binlog_name(binlog_number(newest) + 1)))
 
-    def take(self, writer: str | None) -> None:  # noqa: ARG002 - as for PostgreSQL
-        """Link new log files: afterwards the backup has every commit that was acknowledged before the call."""
-        with self._taking:
+    def archive_commits(self, writer: str | None) -> None:  # noqa: ARG002 - same signature as for PostgreSQL
+        """Archive new binlog files, so that the backup has every commit acknowledged before this call."""
+        with self._lock:
             at = time()
-            if not (bases := self.archive.contents().bases):
+            if not (bases := self.archive.manifest().bases):
                 return
-            era, end = look(self._servers, self.archive.logs()), None
-            for file in log_files(self._servers.layout.seed):
-                target = self.archive.log / era.in_backup(file)
+            generation, end = detect_generation(self._servers, self.archive.binlog_files()), None
+            for file in list_binlog_files(self._servers.layout.seed):
+                target = self.archive.segment_dir / generation.archive_name(file)
                 if target.name < bases[0].first_log:
                     continue  # the writer keeps it only for its `binlog retention hours`
                 size = file.stat().st_size
                 end = (target.name, size) if size else end
                 if not target.exists():
-                    link(file, target)
-                elif target.stat().st_size < size and continues(file, target):
-                    copy_file(file, target)  # a disk without hard links: the older copy hasn't grown
+                    link_or_copy(file, target)
+                elif target.stat().st_size < size and is_continuation(file, target):
+                    copy_atomically(file, target)  # without hard links, the archived copy doesn't grow
             if end is not None:
-                self.archive.record_end(*end)
-            self.archive.note(at, {})
+                self.archive.record_binlog_end(*end)
+            self.archive.record_archived(at, {})
 
-    def export(self, target: Path, writer: str | None, until: float | None = None) -> None:
-        """Make `target` an image of the volume as it is now, or was at `until`. Raises BackupError, ClusterError."""
+    def export_image(self, target: Path, writer: str | None, until: float | None = None) -> None:
+        """Write an image of the volume to `target`, as of now or of `until`. Raises BackupError, ClusterError."""
         if target.exists():
             return
-        self.take(writer)
+        self.archive_commits(writer)
         if until is not None and until < time():
-            self.archive.export(target, until)
+            self.archive.export_image(target, until)
             return
-        making = target.with_name(f".{target.name}.new-{os.urandom(4).hex()}")
-        self._servers.runtime.make_folder(making)
-        self._copy_volume(making / "base", writer)
-        making.rename(target)
+        staging = target.with_name(f".{target.name}.new-{os.urandom(4).hex()}")
+        self._servers.runtime.make_folder(staging)
+        self._copy_volume(staging / "base", writer)
+        staging.rename(target)
 
-    def tend(self, earliest: float) -> bool:
-        """Link new log; make a newer base if one is due, and remove what no restore from `earliest` on needs."""
-        with self._taking:
-            self.take(None)
-            bases, writer = self.archive.contents().bases, self._servers.open_writer()
-            behind = self.archive.log_bytes(bases[-1].first_log) if bases else 0
-            if writer is not None and (not bases or self.archive.is_worth_a_base(behind, BASE_BYTES)):
-                self.make_base(writer)
+    def reconcile(self, earliest: float) -> bool:
+        """Archive new binlog, take a base backup if one is due, and prune what no restore from `earliest` on needs."""
+        with self._lock:
+            self.archive_commits(None)
+            bases, writer = self.archive.manifest().bases, self._servers.active_writer()
+            binlog_bytes = self.archive.archived_bytes(bases[-1].first_log) if bases else 0
+            if writer is not None and (
+                not bases or self.archive.is_base_backup_due(binlog_bytes, MIN_BYTES_BETWEEN_BASES)
+            ):
+                self.take_base_backup(writer)
             self.archive.prune(earliest)
-            bases = self.archive.contents().bases
+            bases = self.archive.manifest().bases
             if writer is not None and bases:
-                self._purge(writer, bases[0].first_log)
+                self._purge_writer_binlog(writer, bases[0].first_log)
         return True
 
-    def _purge(self, writer: str, first: str) -> None:
-        """Have the writer remove log that the backup has removed, unless it is to keep that for longer."""
-        era, files = present(self._servers), log_files(self._servers.layout.seed)
-        if files and era.in_backup(files[0]) < first <= era.in_backup(files[-1]):
-            ((hours,),) = self._servers.sessions.rows(writer, _RETENTION)
+    def _purge_writer_binlog(self, writer: str, first: str) -> None:
+        """Purge the binlog files that the backup has pruned, unless the writer's retention setting keeps them."""
+        generation, files = current_generation(self._servers), list_binlog_files(self._servers.layout.seed)
+        if files and generation.archive_name(files[0]) < first <= generation.archive_name(files[-1]):
+            ((hours,),) = self._servers.sessions.query(writer, _RETENTION_QUERY)
             since = time() - int(hours or 0) * 3600
-            kept = [file.name for file in files if hours and file.stat().st_mtime > since]
-            if (until := min([era.at_writer(first), *kept])) > files[0].name:
-                self._servers.sessions.rows(writer, "PURGE BINARY LOGS TO %s", until)
+            retained = [file.name for file in files if hours and file.stat().st_mtime > since]
+            if (until := min([generation.writer_name(first), *retained])) > files[0].name:
+                self._servers.sessions.query(writer, "PURGE BINARY LOGS TO %s", until)
 
-    def make_base(self, writer: str) -> None:
-        """Copy the running writer's volume, and begin a new log file. Raises ClusterError."""
+    def take_base_backup(self, writer: str) -> None:
+        """Start a new binlog file, and clone the running writer's volume. Raises ClusterError."""
         archive = self.archive
-        with self._taking:
-            target = archive.new_base()
+        with self._lock:
+            target = archive.new_base_path()
             archive.runtime.make_folder(target.parent)
-            archive.runtime.make_folder(archive.log)
-            self._servers.sessions.rows(writer, "FLUSH BINARY LOGS")
-            self.take(writer)
-            first = archive.logs()[-1].name
+            archive.runtime.make_folder(archive.segment_dir)
+            self._servers.sessions.query(writer, "FLUSH BINARY LOGS")
+            self.archive_commits(writer)
+            first = archive.binlog_files()[-1].name
             self._copy_volume(target, writer)
-            # The copy has every commit until now; those since `first` are known by their GTIDs, and skipped.
-            archive.add_base(Base(str(target), first, first, time()))
-            self.take(writer)
+            # The copy has every commit until now. A replay skips those since `first` by their GTIDs.
+            archive.add_base(BaseBackup(str(target), first, first, time()))
+            self.archive_commits(writer)
 
-    def _copy_of(self, data: Path, first_log: str) -> Base:
+    def _copy_as_base(self, data: Path, first_binlog: str) -> BaseBackup:
         archive = self.archive
-        target = archive.new_base()
+        target = archive.new_base_path()
         archive.runtime.make_folder(target.parent)
         archive.runtime.copy_tree(data, target)
-        return Base(str(target), first_log, "", time())
+        return BaseBackup(str(target), first_binlog, "", time())
 
     def _copy_volume(self, target: Path, writer: str | None) -> None:
         if writer is None:
-            with self._taking:
+            with self._lock:
                 self._servers.runtime.copy_tree(self._servers.layout.seed, target)
             return
-        self._servers.clone(writer, target)
+        self._servers.clone_writer(writer, target)
 
 
-def forget_log(data: Path) -> None:
-    """Remove the binary log from a copy of a volume, and the identity of the server that has written it."""
-    for own in (*log_files(data), data / "binlog.index", data / "auto.cnf"):
-        own.unlink(missing_ok=True)
-
-
-# What becomes of the binary log when the master user resets it, as import scripts do.
-#
-# On Aurora, readers and backups don't use that log, so a reset is nothing to them. Here both do. Therefore each reset
-# begins an *era* of the log, which the volume's file `log.json` notes as soon as the backup sees it:
-#
-#     backup     goes on with numbers of its own; a restore replays one era after the other
-#     readers    have the number of the era that they follow in their data directory. A reader that has all of the era
-#                before goes over to the next one as it is; any other is copied again (`readers.py`)
-
-
-@dataclass(frozen=True, slots=True)
-class Era:
-    """An era of the writer's log."""
-
-    number: int = 0
-    shift: int = 0
-    """By how much the backup's numbers of log files exceed the writer's."""
-    ended: tuple[str, int] = ("", 0)
-    """Where the era before ended: the writer's file, and the position in it."""
-
-    def in_backup(self, file: Path) -> str:
-        """The backup's name for a file of the writer's."""
-        return name(number(file.name) + self.shift)
-
-    def at_writer(self, kept: str) -> str:
-        """The writer's name for a file of the backup."""
-        return name(number(kept) - self.shift)
-
-
-def present(servers: MySqlServers) -> Era:
-    """The era as of the last look."""
-    try:
-        found = json.loads((servers.layout.volume / "log.json").read_text(encoding="utf-8"))
-    except FileNotFoundError:
-        return Era()
-    return Era(found["number"], found["shift"], tuple(found["ended"]))
-
-
-def look(servers: MySqlServers, kept: Sequence[Path]) -> Era:
-    """The present era, which is a new one if the writer's log doesn't go on where the backup's files end."""
-    era, written = (
-        present(servers),
-        [file for file in log_files(servers.layout.seed) if file.stat().st_size],
-    )
-    if not written or not kept:
-        return era
-    twin = kept[-1].with_name(era.in_backup(written[0]))
-    goes_on = era.in_backup(written[-1]) >= kept[-1].name
-    if goes_on and (not twin.exists() or continues(written[0], twin)):
-        return era
-    newest = kept[-1]
-    era = Era(
-        era.number + 1,
-        number(newest.name) + 1 - number(written[0].name),
-        (era.at_writer(newest.name), newest.stat().st_size),
-    )
-    servers.runtime.write(servers.layout.volume / "log.json", as_json(asdict(era)), flush=True)
-    return era
-
-
-def followed(data: Path) -> int:
-    """The number of the era that a reader's data belong to."""
-    try:
-        return int((data / "era").read_text(encoding="ascii"))
-    except FileNotFoundError:
-        return 0
-
-
-def follow(servers: MySqlServers, data: Path, era: Era) -> None:
-    """Note that a reader's data belong to an era."""
-    servers.runtime.write(data / "era", str(era.number), flush=True)
+def remove_binlog_and_uuid(data: Path) -> None:
+    """Remove the binlog and the server UUID (`auto.cnf`) from a copy of a volume."""
+    for file in (*list_binlog_files(data), data / "binlog.index", data / "auto.cnf"):
+        file.unlink(missing_ok=True)

@@ -2,51 +2,53 @@
 
 from __future__ import annotations
 
-import logging
-import re
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import replace
 from pathlib import Path
-from time import time
 from typing import Any, NoReturn
 from uuid import NAMESPACE_OID, uuid5
 
-import pymysql
-
-from aurora_lab.emulator.dataplane.archive import BackupError
-from aurora_lab.emulator.dataplane.cluster_servers import Notes
-from aurora_lab.emulator.dataplane.layout import Birth, Layout, StartedInstance, Writership
-from aurora_lab.emulator.dataplane.mysql import readers, system
+from aurora_lab.emulator.dataplane.cluster_servers import EventMessages
+from aurora_lab.emulator.dataplane.images import BackupError
+from aurora_lab.emulator.dataplane.layout import BootstrapRecord, ClusterLayout, WriterState
+from aurora_lab.emulator.dataplane.mysql import readers
 from aurora_lab.emulator.dataplane.mysql.backup import MySqlArchive, MySqlBackup
-from aurora_lab.emulator.dataplane.mysql.readers import why_behind
-from aurora_lab.emulator.dataplane.mysql.replay import restore
+from aurora_lab.emulator.dataplane.mysql.bootstrap import (
+    bootstrap_volume,
+    convert_tables_to_innodb,
+    needs_bootstrap,
+    set_master_password,
+    update_system_schema,
+)
+from aurora_lab.emulator.dataplane.mysql.metrics import MySqlVolumeMonitor, measure_instance
+from aurora_lab.emulator.dataplane.mysql.parameters import apply_parameters
+from aurora_lab.emulator.dataplane.mysql.replay import restore_image
+from aurora_lab.emulator.dataplane.mysql.server_options import LOWER_CASE_TABLE_NAMES
 from aurora_lab.emulator.dataplane.mysql.servers import MySqlServers
-from aurora_lab.emulator.dataplane.mysql.sessions import quoted, said
-from aurora_lab.emulator.dataplane.mysql.template import LOWER_CASE, MySqlTemplate, defaults, fits_case
-from aurora_lab.emulator.dataplane.plane import MEASURE_SECONDS, ClusterPlane, Lag, Nodes, Watch
+from aurora_lab.emulator.dataplane.mysql.template import MySqlTemplate
+from aurora_lab.emulator.dataplane.plane import BaseStorageNodes, ClusterPlane
 from aurora_lab.emulator.dataplane.types import (
     ClusterError,
     InstanceSpec,
-    Master,
+    MasterUser,
     Measurement,
-    NotReachableError,
-    ParameterError,
-    Source,
+    RestoreSource,
     TopologyRow,
 )
 from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime
-from aurora_lab.emulator.runtime.mysql.versions import LENIENT, made_lenient
+from aurora_lab.emulator.runtime.mysql.versions import LENIENT_MARKER, has_lenient_sql_mode
+
+MASTER_SESSION_ID = "MASTER_SESSION_ID"
 
 
 class MySqlPlane(ClusterPlane):
     """One Aurora MySQL cluster.
 
-    `servers.py` says where its data are. A failover starts another instance's server on the volume: MySQL recovers
-    there every transaction that was acknowledged, because a commit is flushed first.
+    `servers.py` describes where its data is. A failover starts another instance's server on the volume. MySQL
+    recovers every acknowledged transaction there, because commits are flushed before they are acknowledged.
     """
 
-    stale_ms = readers.STALE_MS
+    max_replica_lag_ms = readers.MAX_SERVING_LAG_MS
     servers: MySqlServers
     backup: MySqlBackup
 
@@ -60,417 +62,218 @@ class MySqlPlane(ClusterPlane):
         superuser_password: str,
         backup: Path | None = None,
     ) -> None:
-        layout = Layout(runtime, folder)
+        layout = ClusterLayout(runtime, folder)
         servers = MySqlServers(runtime, layout, template, (certificate, key), superuser_password)
         archive = MySqlArchive(runtime, backup or folder.with_name(f"{folder.name}.backup"))
-        super().__init__(layout, servers, Nodes(), MySqlBackup(servers, archive), MySqlWatch(servers))
+        super().__init__(
+            layout, servers, BaseStorageNodes(), MySqlBackup(servers, archive), MySqlVolumeMonitor(servers)
+        )
 
-    # The volume.
+    # Volume.
 
-    def create_volume(self, master: Master, database: str | None = None) -> None:
+    def create_volume(self, master: MasterUser, database: str | None = None) -> None:
         with self._lock:
-            if self._begin_volume():
+            if self._prepare_volume_folder():
                 self._copy_template(self.servers.template, master, database)
 
-    def _copy_template(self, template: MySqlTemplate, master: Master, database: str | None) -> None:
-        made_from, making = template.ensure(), self.layout.new(self.layout.seed)
-        template.copy(making)
-        self.layout.set_birth(Birth(made_from, "", master, database))
-        self._mark_lenient(making)
-        making.rename(self.layout.seed)
-        self.backup.begin()
+    def _copy_template(self, template: MySqlTemplate, master: MasterUser, database: str | None) -> None:
+        template_path, staging = template.ensure_data_dir(), self.layout.temp_path(self.layout.seed)
+        template.copy_to(staging)
+        self.layout.set_bootstrap_record(BootstrapRecord(template_path, "", master, database))
+        self._mark_lenient(staging)
+        staging.rename(self.layout.seed)
+        self.backup.start_from_template()
 
-    def restore_volume(self, source: Source, master: Master, database: str | None = None) -> None:
+    def restore_volume(self, source: RestoreSource, master: MasterUser, database: str | None = None) -> None:
         with self._lock:
-            if self._begin_volume():
-                making = restore(self.servers, source.image, source.until)
-                self.layout.set_birth(Birth(source.image, "", master, database))
-                self._mark_lenient(making)
-                self.backup.begin_with(making)
-                making.rename(self.layout.seed)
+            if self._prepare_volume_folder():
+                staging = restore_image(self.servers, source.image, source.until)
+                self.layout.set_bootstrap_record(BootstrapRecord(source.image, "", master, database))
+                self._mark_lenient(staging)
+                self.backup.start_from_data(staging)
+                staging.rename(self.layout.seed)
 
     def _mark_lenient(self, data: Path) -> None:
-        if made_lenient(data):
-            self.servers.runtime.write(self.layout.volume / LENIENT, "")
+        if has_lenient_sql_mode(data):
+            self.servers.runtime.write(self.layout.volume / LENIENT_MARKER, "")
 
-    def _begin_volume(self) -> bool:
-        """Prepare the folder, unless the volume exists."""
+    def _prepare_volume_folder(self) -> bool:
+        """Prepare the folder for a new volume. Return False if the volume already exists."""
         if self.has_volume():
             return False
-        self.layout.make()
-        self.servers.sweep(*self.layout.all_rubbish())
+        self.layout.create_folders()
+        self.servers.remove_stale_files(*self.layout.all_stale_files())
         return True
 
     def has_volume(self) -> bool:
         return self.layout.seed.exists()
 
-    def backtrack(self, until: float, master: Master, database: str | None = None) -> None:
-        """The backup keeps what was there, so a later backtrack can go forward again. Does nothing if the volume was
-        set back to that moment by an earlier call that was interrupted.
+    def backtrack(self, until: float, master: MasterUser, database: str | None = None) -> None:
+        """Rewind the volume to `until`. The backup keeps the later history, so another backtrack can go forward.
 
-        Raises BackupError, before any server is stopped, if the backup doesn't reach back to `until`.
+        Does nothing if an earlier, interrupted call has already rewound the volume to that time. Raises BackupError,
+        before any server is stopped, if the backup doesn't reach back to `until`.
         """
         with self._lock:
             servers, layout = self.servers, self.layout
-            servers.sweep(*layout.rubbish(layout.seed))
+            servers.remove_stale_files(*layout.stale_files(layout.seed))
             image = layout.volume / f"backtrack-{until:.6f}"
-            self.backup.export(image, servers.open_writer(), until)
-            for name in layout.names():
+            self.backup.export_image(image, servers.active_writer(), until)
+            for name in layout.instance_names():
                 servers.kill(name)
-            servers.free_volume()
-            self.backup.take(None)  # the writer may have begun another file meanwhile
-            self._lag.forget()  # the positions that it has reached are undone
+            servers.kill_volume_server()
+            self.backup.archive_commits(None)  # the writer may have started another binlog file
+            self._lag_tracker.reset()  # the writer's recorded positions are no longer valid
             try:
-                making = restore(servers, image, until)
+                staging = restore_image(servers, image, until)
             except BackupError:
-                servers.sweep(image, *layout.rubbish(layout.seed))
+                servers.remove_stale_files(image, *layout.stale_files(layout.seed))
                 raise
-            self.backup.continue_with(making)
-            servers.discard(layout.seed)
-            layout.set_birth(Birth(image, "", master, database))
-            making.rename(layout.seed)
-            for name in layout.names():
-                servers.discard(layout.data(name))
+            self.backup.add_backtracked_base(staging)
+            servers.remove_data_dir(layout.seed)
+            layout.set_bootstrap_record(BootstrapRecord(image, "", master, database))
+            staging.rename(layout.seed)
+            for name in layout.instance_names():
+                servers.remove_data_dir(layout.data_dir(name))
             servers.runtime.remove_tree(image)
 
     # Instances.
 
-    def start_writer(self, spec: InstanceSpec) -> Notes:
-        self._give_way()
+    def start_writer(self, spec: InstanceSpec) -> EventMessages:
+        self._abort_starting_readers()
         with self._lock:
-            return self._open_volume(spec)
+            return self._start_writer_on_volume(spec)
 
-    def _start_reader(self, spec: InstanceSpec, writer: str) -> Notes:
+    def _start_reader(self, spec: InstanceSpec, writer: str) -> EventMessages:
         return readers.start_reader(self.servers, spec, writer)
 
-    def _keep_volume(self, name: str) -> None:
-        """It stays, whoever was its writer."""
-        if self.layout.writership().writer == name:
-            self.layout.set_writership(Writership())
+    def _detach_volume(self, name: str) -> None:
+        """Clear the writer role. The volume doesn't belong to an instance, so it stays in place."""
+        if self.layout.writer_state().writer == name:
+            self.layout.set_writer_state(WriterState())
 
     # Roles.
 
-    def _promote(self, target: InstanceSpec, old: str | None, *, planned: bool, afresh: bool) -> None:
-        """The volume is always the newest, whoever was the writer."""
-        del old, planned, afresh
-        before = self.layout.writership().writer
-        if before != target.name:
-            for name in (before, target.name):
+    def _promote_replica(
+        self, target: InstanceSpec, old_writer: str | None, *, planned: bool, reinitialize: bool
+    ) -> None:
+        """Run `target` on the volume, which always has the latest data, whichever instance was the writer."""
+        del old_writer, planned, reinitialize
+        previous = self.layout.writer_state().writer
+        if previous != target.name:
+            for name in (previous, target.name):
                 if name is not None:
                     self.servers.kill(name)
-            self.servers.free_volume()
-            self.layout.set_writership(Writership(target.name))
-            # The previous writer returns as a reader with the copy that the new one had.
-            if before is not None and self.layout.data(target.name).exists():
-                self.servers.discard(self.layout.data(before))
+            self.servers.kill_volume_server()
+            self.layout.set_writer_state(WriterState(target.name))
+            # The previous writer becomes a reader, and takes over the new writer's copy of the data.
+            if previous is not None and self.layout.data_dir(target.name).exists():
+                self.servers.remove_data_dir(self.layout.data_dir(previous))
                 with suppress(OSError):
-                    self.layout.data(target.name).rename(self.layout.data(before))
-        self._open_volume(target)
+                    self.layout.data_dir(target.name).rename(self.layout.data_dir(previous))
+        self._start_writer_on_volume(target)
 
-    def _topology(self, topology: Sequence[TopologyRow]) -> tuple[Path, str]:
-        """The query that answers `information_schema.replica_host_status`."""
-        return self.layout.folder / "replica_host_status.sql", query_of(topology)
+    def _render_topology(self, topology: Sequence[TopologyRow]) -> tuple[Path, str]:
+        """Return the path and text of the query behind `information_schema.replica_host_status`."""
+        return self.layout.folder / "replica_host_status.sql", build_topology_query(topology)
 
     # Parameters.
 
-    def apply(self, spec: InstanceSpec) -> frozenset[str]:
+    def apply_parameters(self, spec: InstanceSpec) -> frozenset[str]:
         with self._lock:
-            return apply(self.servers, spec)
+            return apply_parameters(self.servers, spec)
 
     def set_replica_lag(self, milliseconds: int) -> None:
-        """Does nothing: MySQL can only delay its readers by whole seconds."""
+        """Do nothing, because MySQL can delay its readers only by whole seconds."""
 
     def set_password(self, writer_resource_id: str, username: str, password: str) -> None:
         with (
             self.servers.sessions.use(writer_resource_id.lower()) as connection,
             connection.cursor() as cursor,
         ):
-            _set_password(cursor, self.servers, Master(username, password))
+            set_master_password(cursor, self.servers, MasterUser(username, password))
 
-    # Looking.
+    # Measurements and queries.
 
     def measure(self, resource_id: str, brief: bool = False) -> Measurement:
-        return measure(self.servers, self._lag, resource_id.lower(), brief)
+        return measure_instance(self.servers, self._lag_tracker, resource_id.lower(), brief)
 
     def connect(self, *_: object, **__: object) -> NoReturn:
-        """Raises ClusterError: these connections are PostgreSQL's."""
+        """Raise ClusterError, because this method opens PostgreSQL connections."""
         raise ClusterError("This cluster's servers are MySQL's.")
 
-    def mysql_rows(self, resource_id: str, sql: str, values: Sequence[Any]) -> Sequence[Sequence[Any]]:
-        return self.servers.sessions.rows(resource_id.lower(), sql, *values)
+    def query_mysql(self, resource_id: str, sql: str, values: Sequence[Any]) -> Sequence[Sequence[Any]]:
+        return self.servers.sessions.query(resource_id.lower(), sql, *values)
 
-    def _open_volume(self, spec: InstanceSpec) -> Notes:
-        """Run the writer on the volume."""
+    def _start_writer_on_volume(self, spec: InstanceSpec) -> EventMessages:
         servers, name = self.servers, spec.name
-        if self.layout.writership().writer != name:
+        if self.layout.writer_state().writer != name:
             servers.kill(name)
-            servers.free_volume()
-            self.layout.set_writership(Writership(name))
+            servers.kill_volume_server()
+            self.layout.set_writer_state(WriterState(name))
         running = servers.find(name)
         if running is not None and running.spec.port == spec.port:
             running.thaw()
-            notes: Notes = ()
+            notes: EventMessages = ()
         else:
-            servers.free_volume()
-            if is_new(servers):
-                self._settle_case(spec)
-                with servers.taking_over(self.layout.seed) as options:
-                    notes = servers.start(spec, reader=False, more=options)
+            servers.kill_volume_server()
+            if needs_bootstrap(servers):
+                self._apply_lower_case_names(spec)
+                with servers.password_reset_options(self.layout.seed) as options:
+                    notes = servers.start(spec, reader=False, extra_options=options)
             else:
                 notes = servers.start(spec, reader=False)
-                if move_to_innodb(servers, name):
-                    self._copy_again(name)
-        update_system(servers, name)
-        finish_volume(servers, name)
+                if convert_tables_to_innodb(servers, name):
+                    self._recreate_copies(name)
+        update_system_schema(servers, name)
+        bootstrap_volume(servers, name)
         return notes
 
-    def _settle_case(self, first: InstanceSpec) -> None:
-        """Make a volume that no server has used again, if its first writer's names are to be in lower case."""
-        usual, birth, seed = self.servers.template, self.layout.birth(), self.layout.seed
-        if first.parameters.get(LOWER_CASE) != "1" or birth is None or birth.master is None:
+    def _apply_lower_case_names(self, first_writer: InstanceSpec) -> None:
+        """Recreate a still unused volume if its first writer sets `lower_case_table_names` to 1."""
+        default_template, record, seed = (
+            self.servers.template,
+            self.layout.bootstrap_record(),
+            self.layout.seed,
+        )
+        if (
+            first_writer.parameters.get(LOWER_CASE_TABLE_NAMES) != "1"
+            or record is None
+            or record.master is None
+        ):
             return
-        if birth.template.parent.parent == usual.folder:  # otherwise it was restored
-            template = MySqlTemplate(usual.runtime, usual.folder, usual.version, lower_case=True)
-            template.ensure()
-            with self.backup.starting_over():
-                self.servers.discard(seed)
-                self._copy_template(template, birth.master, birth.database)
+        if record.template.parent.parent == default_template.folder:  # otherwise it was restored
+            template = MySqlTemplate(
+                default_template.runtime, default_template.folder, default_template.version, lower_case=True
+            )
+            template.ensure_data_dir()
+            with self.backup.resetting():
+                self.servers.remove_data_dir(seed)
+                self._copy_template(template, record.master, record.database)
 
-    def _copy_again(self, writer: str) -> None:
-        """Let go of all copies of the volume; readers and the backup get new ones."""
-        for name in self.layout.names():
+    def _recreate_copies(self, writer: str) -> None:
+        """Discard the readers' copies of the volume, which they then clone again, and take a new base backup."""
+        for name in self.layout.instance_names():
             if name != writer:
                 self.servers.kill(name)
-                self.servers.discard(self.layout.data(name))
-        self.backup.make_base(writer)
+                self.servers.remove_data_dir(self.layout.data_dir(name))
+        self.backup.take_base_backup(writer)
 
 
-# What a volume's first writer still has to create: the master user and the first database.
+def build_topology_query(topology: Sequence[TopologyRow]) -> str:
+    """Return the SELECT that `aurora.c` substitutes for `information_schema.replica_host_status`.
 
-log = logging.getLogger(__name__)
-_USER = "SELECT 1 FROM mysql.user WHERE user = %s"
-
-
-def is_new(servers: MySqlServers) -> bool:
-    """Whether they don't exist yet."""
-    birth = servers.layout.birth()
-    return birth is not None and birth.master is not None
-
-
-def finish_volume(servers: MySqlServers, writer: str) -> None:
-    """Create them on the running writer. Repeatable. Raises NotReachableError, ClusterError."""
-    birth = servers.layout.birth()
-    if birth is None or birth.master is None:
-        return
-    with servers.sessions.use(writer) as connection, connection.cursor() as cursor:
-        # If the data of a backtrack have the master user but not the database, somebody had dropped it by then.
-        backtracked = birth.template.parent == servers.layout.volume
-        dropped = backtracked and cursor.execute(_USER, (birth.master.username,))
-        if birth.database and not dropped:
-            cursor.execute(f"CREATE DATABASE IF NOT EXISTS {quoted(birth.database)}")
-        _make_master(cursor, servers, birth.master)
-    servers.layout.set_birth(replace(birth, master=None, database=None))
-
-
-def _make_master(cursor: pymysql.cursors.Cursor, servers: MySqlServers, master: Master) -> None:
-    cursor.execute("CREATE USER IF NOT EXISTS %s@'%%' IDENTIFIED BY %s", (master.username, master.password))
-    _set_password(cursor, servers, master)
-    cursor.execute("GRANT rds_superuser_role TO %s@'%%' WITH ADMIN OPTION", (master.username,))
-    cursor.execute("SET DEFAULT ROLE ALL TO %s@'%%'", (master.username,))
-
-
-def _set_password(cursor: pymysql.cursors.Cursor, servers: MySqlServers, master: Master) -> None:
-    """Each time, the master user gets the way to sign in that its version or its cluster has (FACTS 12.19)."""
-    plugin = "mysql_native_password"
-    if not servers.template.version.startswith("8.0"):
-        cursor.execute("SELECT @@global.authentication_policy")
-        ((policy,),) = cursor.fetchall()
-        plugin = policy.partition(":")[2] or "caching_sha2_password"
-    cursor.execute("ALTER USER %s@'%%' IDENTIFIED WITH %s BY %s", (master.username, plugin, master.password))
-
-
-def update_system(servers: MySqlServers, writer: str) -> None:
-    """Give a volume of an earlier release today's rights and procedures. Readers and backups get them by the log."""
-    server = servers.runtime.version()
-    try:
-        with servers.sessions.use(writer) as connection, connection.cursor() as cursor:
-            if not system.is_current(cursor, server):
-                system.install(cursor, server)
-    except NotReachableError:
-        raise
-    except ClusterError as error:  # earlier releases let users make their own tables of these names
-        log.warning("The database mysql stays as it is: %s", error)
-
-
-MOVE_SECONDS = 600.0
-"""How long a table may take."""
-_OTHER_ENGINES = """
-    SELECT table_schema, table_name FROM information_schema.tables
-    WHERE table_type = 'BASE TABLE' AND engine <> 'InnoDB'
-      AND table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')
-"""
-
-
-def move_to_innodb(servers: MySqlServers, writer: str) -> bool:
-    """Give tables of other engines Aurora's own: earlier releases of the lab let them be made.
-
-    Returns whether there were any. Readers and backups don't have their rows.
+    It has AWS's columns and one row for each instance, with the current time as its last update.
     """
-    moved = False
-    # With the usual deadline: whoever starts a writer must notice if that hangs.
-    if not (others := servers.sessions.rows(writer, _OTHER_ENGINES)):
-        return False
-    with servers.sessions.open(writer, MOVE_SECONDS) as connection, connection.cursor() as cursor:
-        for schema, table in others:
-            try:
-                cursor.execute(f"ALTER TABLE {quoted(schema)}.{quoted(table)} ENGINE = InnoDB")
-                moved = True
-            except pymysql.MySQLError as error:
-                log.warning("%s.%s keeps its engine: %s", schema, table, said(error))
-    return moved
-
-
-# The query that stands for `information_schema.replica_host_status` (see `aurora.c`).
-
-MASTER_SESSION = "MASTER_SESSION_ID"
-
-
-def query_of(topology: Sequence[TopologyRow]) -> str:
-    """A SELECT with one row for each instance, and AWS's columns. Each row was updated just now."""
     rows = [
-        f"SELECT '{row.server_id}' AS SERVER_ID, '{_session(row)}' AS SESSION_ID, NOW(6) AS LAST_UPDATE_TIMESTAMP, "
+        f"SELECT '{row.server_id}' AS SERVER_ID, '{_session_id(row)}' AS SESSION_ID, NOW(6) AS LAST_UPDATE_TIMESTAMP, "
         f"{row.lag_ms or 0:.3f} AS REPLICA_LAG_IN_MILLISECONDS, 0.0 AS CPU, 1 AS IS_CURRENT"
         for row in topology
     ]
     return " UNION ALL ".join(rows)
 
 
-def _session(row: TopologyRow) -> str:
+def _session_id(row: TopologyRow) -> str:
     if row.role == "writer":
-        return MASTER_SESSION
+        return MASTER_SESSION_ID
     return row.session_id or str(uuid5(NAMESPACE_OID, row.resource_id))
-
-
-# The size of an Aurora MySQL cluster's volume.
-
-
-class MySqlWatch(Watch):
-    def __init__(self, servers: MySqlServers) -> None:
-        super().__init__()
-        self._servers = servers
-
-    def measure_bytes(self) -> None:
-        used = 0
-        for file in self._servers.layout.seed.rglob("*.ibd"):
-            with suppress(OSError):  # a table that is just being dropped
-                used += file.stat().st_blocks * 512
-        self._used = used
-
-    def status(self, memory: bool = True) -> None:
-        """None: there are no storage nodes to show."""
-
-
-# Applies an instance's parameters to its running server.
-
-_NUMBER = re.compile(r"-?\d+(\.\d+)?")
-_VARIABLES = {"default_time_zone": "time_zone"}
-"""Options whose variable has another name."""
-_TEXTS = ("server_audit_incl_users", "server_audit_excl_users")
-"""Variables whose text may look like a number."""
-_READ_ONLY = 1238
-"""ER_INCORRECT_GLOBAL_LOCAL_VAR: the variable can only be set at the start."""
-
-
-def apply(servers: MySqlServers, spec: InstanceSpec) -> frozenset[str]:
-    """Set what has changed, and return the names that need a restart. Raises ParameterError.
-
-    Then the parameters that come before that one in the alphabet are set.
-    """
-    record = servers.layout.record(spec.name) or StartedInstance(spec)
-    states = [dict(record.good), dict(record.spec.parameters), dict(spec.parameters)]
-    waiting, usual = set(), defaults(servers.template.version)
-    with servers.sessions.use(spec.name) as connection, connection.cursor() as cursor:
-        for name in sorted(set().union(*states) - {LOWER_CASE}):
-            started, told, wanted = (state.get(name, usual.get(name)) for state in states)
-            if started == told == wanted:
-                continue
-            variable = _VARIABLES.get(name, name)
-            try:
-                if wanted is None:
-                    cursor.execute(f"SET GLOBAL {variable} = DEFAULT")
-                else:
-                    value = wanted if name in _TEXTS else _literal(wanted)
-                    cursor.execute(f"SET GLOBAL {variable} = %s", (value,))
-            except pymysql.MySQLError as error:
-                if error.args[0] != _READ_ONLY:
-                    raise ParameterError(name, said(error)) from error
-                if started != wanted:
-                    waiting.add(name)
-    servers.layout.set_record(replace(record, spec=spec))
-    if not fits_case(spec.parameters, servers.layout.seed):
-        raise ParameterError(LOWER_CASE, "only a new, empty cluster takes another value")
-    return frozenset(waiting)
-
-
-def _literal(value: str) -> str | float:
-    """MySQL takes no text for a number."""
-    if not _NUMBER.fullmatch(value):
-        return value
-    return float(value) if "." in value else int(value)
-
-
-# Measures MySQL servers. Their position in the log is the number of transactions that they have executed.
-
-_OWN = ("rdsadmin", "rdsrepladmin", "event_scheduler", "system user")
-_COUNTERS = ("Innodb_buffer_pool_reads", "Innodb_log_writes", "Innodb_os_log_written")
-
-
-def measure(servers: MySqlServers, lag: Lag, name: str, brief: bool) -> Measurement:
-    """Measure an instance. Raises NotReachableError."""
-    server, rows = servers.need(name), servers.sessions.rows
-    asked = time()
-    ((reader, executed),) = rows(
-        name, "SELECT @@global.super_read_only, @@global.gtid_executed", seconds=MEASURE_SECONDS
-    )
-    position = transactions(executed)
-    if not reader:
-        if lag.pulse is not None and position < lag.pulse.lsn:
-            lag.forget()  # its binary log was reset, so no reader will reach the earlier positions
-        lag.note(position, executed, asked)
-    behind = lag.of(position) if reader else None
-    stuck = why_behind(servers, name, behind or 0.0) if reader else ""
-    if brief:
-        return Measurement(bool(reader), position, behind, 0, 0, stuck=stuck)
-    memory, cpu = server.memory(), server.cpu_seconds()
-    ((connections,),) = rows(
-        name,
-        "SELECT COUNT(*) FROM information_schema.processlist WHERE user NOT IN (%s, %s, %s, %s)",
-        *_OWN,
-        seconds=MEASURE_SECONDS,
-    )
-    found: dict[str, str] = dict(
-        rows(
-            name,
-            "SHOW GLOBAL STATUS WHERE Variable_name IN (%s, %s, %s)",
-            *_COUNTERS,
-            seconds=MEASURE_SECONDS,
-        )
-    )
-    pages, writes, written = (int(found.get(counter, 0)) for counter in _COUNTERS)
-    return Measurement(
-        bool(reader), position, behind, connections, memory, cpu, pages, writes, written, stuck
-    )
-
-
-def transactions(executed: str) -> int:
-    """How far a set of GTIDs reaches, as `uuid:1-9,uuid:1-2`. On a reader that was reset, it doesn't begin with 1."""
-    count = 0
-    for part in executed.replace("\n", "").split(","):
-        newest = 0
-        for interval in part.split(":")[1:]:
-            if interval[0].isdecimal():
-                newest = int(interval.rpartition("-")[2])
-            else:  # a tag, whose transactions have numbers of their own
-                count, newest = count + newest, 0
-        count += newest
-    return count

@@ -1,4 +1,4 @@
-"""How a reader gets its copy of the volume, and follows the writer."""
+"""Clones MySQL readers from the writer, starts their replication, and checks its health."""
 
 from __future__ import annotations
 
@@ -8,88 +8,97 @@ import re
 from contextlib import suppress
 from typing import Any
 
-from aurora_lab.emulator.dataplane.cluster_servers import Notes
-from aurora_lab.emulator.dataplane.mysql import backup
+from aurora_lab.emulator.dataplane.cluster_servers import EventMessages
+from aurora_lab.emulator.dataplane.mysql import binlog_generations
 from aurora_lab.emulator.dataplane.mysql.servers import REPLICATION_USER, MySqlServers
 from aurora_lab.emulator.dataplane.types import ClusterError, InstanceSpec, NotReachableError
 from aurora_lab.emulator.runtime.base import ServerStartError
-from aurora_lab.emulator.runtime.patience import wait_until
+from aurora_lab.emulator.runtime.timeouts import wait_until
 
-FOLLOW_SECONDS = 5.0
-"""How long a reader that lacks commits may do nothing before it is copied again."""
-STALE_MS = 10_000.0
-"""How far behind a reader may be and still serve clients. A long transaction takes it as long as the writer."""
-LACKS_MS = 2000.0
-"""Who has applied all that it received, and is behind for longer, won't receive the rest."""
-_IDLE = "has read all relay log"
-Status = dict[str, Any]
-ERRORS = ("Last_IO_Errno", "Last_SQL_Errno")
+CATCH_UP_STALL_SECONDS = 5.0
+"""A lagging reader that makes no progress for this long is cloned again."""
+MAX_SERVING_LAG_MS = 10_000.0
+"""The maximum lag at which a reader serves clients. A long transaction takes as long there as on the writer."""
+MAX_IDLE_LAG_MS = 2000.0
+"""A reader that has applied its whole relay log, and still lags by more, won't receive the missing commits."""
+_RELAY_LOG_DONE = "has read all relay log"
+ReplicaStatus = dict[str, Any]
+ERROR_COLUMNS = ("Last_IO_Errno", "Last_SQL_Errno")
 
 log = logging.getLogger(__name__)
 
 
-def start_reader(servers: MySqlServers, spec: InstanceSpec, writer: str) -> Notes:
-    """Make `spec` a reader that follows the running `writer`. Its data are copied again if it can't go on with them.
+def start_reader(servers: MySqlServers, spec: InstanceSpec, writer: str) -> EventMessages:
+    """Start `spec` as a replica of the running `writer`, and clone its data again if that is unusable.
 
     Raises ServerStartError, NotReachableError, ClusterError.
     """
     name = spec.name
-    servers.need(writer)
-    notes: Notes = ()
-    for fresh in (False, True):
-        data = servers.layout.data(name)
-        if fresh:
-            log.info("%s is copied from the writer again", name)
+    servers.require_running(writer)
+    notes: EventMessages = ()
+    for reclone in (False, True):
+        data = servers.layout.data_dir(name)
+        if reclone:
+            log.info("cloning %s from the writer again", name)
             servers.kill(name)
-            servers.discard(data)
+            servers.remove_data_dir(data)
         if not data.exists():
-            copy_writer(servers, writer, name)
+            clone_reader_data(servers, writer, name)
         try:
             if servers.find(name) is None:
                 notes = servers.start(spec, reader=True)
-            if _follows(servers, name, writer):
+            if _replicate_and_catch_up(servers, name, writer):
                 return notes
-            servers.need(writer)  # its data are fine if only the writer has gone
+            servers.require_running(writer)  # if the writer is down, the reader's data isn't at fault
         except (ServerStartError, ClusterError):
-            if fresh or servers.find(writer) is None:
+            if reclone or servers.find(writer) is None:
                 raise
-    raise NotReachableError(f"{spec.identifier} does not follow its writer.")
+    raise NotReachableError(f"{spec.identifier} can't replicate from its writer.")
 
 
-def copy_writer(servers: MySqlServers, writer: str, name: str) -> None:
-    """Make a reader's data directory, a copy of the running writer's."""
-    target, era = servers.layout.data(name), backup.present(servers)
-    servers.sweep(*servers.layout.rubbish(target))
-    making = servers.layout.new(target)
-    servers.clone(writer, making)
-    backup.follow(servers, making, era)
-    making.rename(target)
+def clone_reader_data(servers: MySqlServers, writer: str, name: str) -> None:
+    """Create the data directory of reader `name` by cloning the running writer."""
+    target, generation = servers.layout.data_dir(name), binlog_generations.current_generation(servers)
+    servers.remove_stale_files(*servers.layout.stale_files(target))
+    staging = servers.layout.temp_path(target)
+    servers.clone_writer(writer, staging)
+    binlog_generations.write_reader_generation(servers, staging, generation)
+    staging.rename(target)
 
 
-def _follows(servers: MySqlServers, name: str, writer: str) -> bool:
-    """Have a reader follow the writer; returns when it has all earlier commits. False if its data don't allow that."""
-    rows, password, port = servers.sessions.rows, servers.password, servers.need(writer).address[1]
-    status = replication(servers, name)
-    goes_on = (
+def _replicate_and_catch_up(servers: MySqlServers, name: str, writer: str) -> bool:
+    """Make a reader replicate from the writer, and wait until it has all earlier commits.
+
+    Returns False if the reader's data doesn't allow that.
+    """
+    rows, password, port = (
+        servers.sessions.query,
+        servers.password,
+        servers.require_running(writer).address[1],
+    )
+    status = read_replica_status(servers, name)
+    is_replicating = (
         status.get("Source_Port") == port
         and not status["Source_Retry_Count"]
         and status["Replica_IO_Running"] != "No"
         and status["Replica_SQL_Running"] == "Yes"
     )
-    era, data = backup.present(servers), servers.layout.data(name)
-    if backup.followed(data) != era.number:
-        if not _has_all_before(status, backup.followed(data), era):
-            log.info("%s lacks log that was reset", name)
+    generation, data = binlog_generations.current_generation(servers), servers.layout.data_dir(name)
+    if binlog_generations.read_reader_generation(data) != generation.number:
+        if not _has_applied_previous_generation(
+            status, binlog_generations.read_reader_generation(data), generation
+        ):
+            log.info("%s is missing transactions from before the binlog was reset", name)
             return False
         rows(name, "STOP REPLICA")
         rows(name, "RESET REPLICA")
-        rows(name, servers.reset_log)
-        backup.follow(servers, data, era)
-        goes_on = False
-    if not goes_on:
+        rows(name, servers.reset_binlog_sql)
+        binlog_generations.write_reader_generation(servers, data, generation)
+        is_replicating = False
+    if not is_replicating:
         with suppress(ClusterError):
             rows(name, "STOP REPLICA")
-        # A password that is named here would be stored in `mysql.slave_master_info`, which a master user can read.
+        # A password in this statement would be stored in `mysql.slave_master_info`, which a master user can read.
         source = (
             f"SOURCE_HOST = '127.0.0.1', SOURCE_PORT = {port}, SOURCE_USER = '{REPLICATION_USER}', "
             "SOURCE_PASSWORD = '', SOURCE_AUTO_POSITION = 1, SOURCE_SSL = 1, SOURCE_RETRY_COUNT = 0, "
@@ -98,62 +107,71 @@ def _follows(servers: MySqlServers, name: str, writer: str) -> bool:
         rows(name, f"CHANGE REPLICATION SOURCE TO {source}")
         rows(name, "START REPLICA USER = %s PASSWORD = %s", REPLICATION_USER, password)
 
-    ((wanted,),) = rows(writer, "SELECT @@global.gtid_executed")
+    ((writer_gtids,),) = rows(writer, "SELECT @@global.gtid_executed")
 
-    def settled() -> bool:
-        return _has(servers, name, wanted) or bool(_failure(replication(servers, name)))
+    def is_caught_up_or_failed() -> bool:
+        return _has_executed(servers, name, writer_gtids) or bool(
+            _replication_error(read_replica_status(servers, name))
+        )
 
     def progress() -> str:
-        status = replication(servers, name)
-        # One transaction may take minutes: the bytes that InnoDB writes meanwhile are a sign of it.
+        status = read_replica_status(servers, name)
+        # One transaction may take minutes, so InnoDB's writes count as progress.
         written = rows(name, "SHOW GLOBAL STATUS LIKE 'Innodb_data_written'")
         return f"{status.get('Read_Source_Log_Pos')} {status.get('Exec_Source_Log_Pos')} {written}"
 
-    wait_until(settled, FOLLOW_SECONDS, 0.02, progress)
-    if _has(servers, name, wanted):
+    wait_until(is_caught_up_or_failed, CATCH_UP_STALL_SECONDS, 0.02, progress)
+    if _has_executed(servers, name, writer_gtids):
         ((executed,),) = rows(name, "SELECT @@global.gtid_executed")
-        return _has(servers, writer, executed)  # otherwise it once followed another log
-    status = replication(servers, name)
-    log.warning("%s can't follow: %s", name, _failure(status) or status["Replica_SQL_Running_State"])
+        # False if the reader has transactions that this writer never executed.
+        return _has_executed(servers, writer, executed)
+    status = read_replica_status(servers, name)
+    log.warning(
+        "%s can't replicate: %s", name, _replication_error(status) or status["Replica_SQL_Running_State"]
+    )
     return False
 
 
-def _failure(status: Status, behind_ms: float = math.inf) -> str:
-    """What keeps a reader from applying its writer's transactions until somebody helps it; empty if nothing does."""
-    for each in ERRORS:
-        if status.get(each):
-            return str(status[each.replace("Errno", "Error")])
-    # On Aurora, too, a reader is restarted if its clients keep it from following.
+def _replication_error(status: ReplicaStatus, lag_ms: float = math.inf) -> str:
+    """Return the error or lock that blocks replication until someone intervenes, or an empty string."""
+    for column in ERROR_COLUMNS:
+        if status.get(column):
+            return str(status[column.replace("Errno", "Error")])
+    # Aurora also restarts a reader whose clients block replication.
     locked = re.match("Waiting for .* lock", str(status.get("Replica_SQL_Running_State")))
-    return f"a session on it holds a lock ({locked[0]})" if locked and behind_ms > STALE_MS else ""
+    return f"a session on it holds a lock ({locked[0]})" if locked and lag_ms > MAX_SERVING_LAG_MS else ""
 
 
-def _has(servers: MySqlServers, name: str, transactions: str) -> bool:
-    ((has,),) = servers.sessions.rows(name, "SELECT GTID_SUBSET(%s, @@global.gtid_executed)", transactions)
-    return bool(has)
+def _has_executed(servers: MySqlServers, name: str, gtid_set: str) -> bool:
+    ((is_subset,),) = servers.sessions.query(name, "SELECT GTID_SUBSET(%s, @@global.gtid_executed)", gtid_set)
+    return bool(is_subset)
 
 
-def _has_all_before(status: Status, followed: int, era: backup.Era) -> bool:
-    """Whether a reader has executed the whole log of the era before the present one."""
+def _has_applied_previous_generation(
+    status: ReplicaStatus, reader_generation: int, generation: binlog_generations.BinlogGeneration
+) -> bool:
     reached = (status.get("Relay_Source_Log_File"), status.get("Exec_Source_Log_Pos"))
-    return followed == era.number - 1 and reached == era.ended
+    return reader_generation == generation.number - 1 and reached == generation.ended
 
 
-def replication(servers: MySqlServers, name: str) -> Status:
-    """The row of SHOW REPLICA STATUS by column; empty if the server follows none."""
+def read_replica_status(servers: MySqlServers, name: str) -> ReplicaStatus:
+    """Return the row of SHOW REPLICA STATUS by column. It is empty if the server isn't a replica."""
     with servers.sessions.use(name) as connection, connection.cursor() as cursor:
         cursor.execute("SHOW REPLICA STATUS")
         row = cursor.fetchone()
         return dict(zip((column[0] for column in cursor.description or ()), row or (), strict=False))
 
 
-def why_behind(servers: MySqlServers, name: str, behind_ms: float) -> str:
-    """Why a reader that is so far behind doesn't follow its writer; empty if it does."""
-    status, data = replication(servers, name), servers.layout.data(name)
-    if backup.followed(data) != backup.present(servers).number:
+def diagnose_replication(servers: MySqlServers, name: str, lag_ms: float) -> str:
+    """Return why a reader with this lag isn't replicating, or an empty string if it is healthy."""
+    status, data = read_replica_status(servers, name), servers.layout.data_dir(name)
+    if (
+        binlog_generations.read_reader_generation(data)
+        != binlog_generations.current_generation(servers).number
+    ):
         return "the writer's binary log was reset"
     if status.get("Replica_IO_Running") != "Yes" or status["Replica_SQL_Running"] != "Yes":
-        return _failure(status) or "it receives no log"
-    if behind_ms > LACKS_MS and _IDLE in str(status["Replica_SQL_Running_State"]):
+        return _replication_error(status) or "it receives no log"
+    if lag_ms > MAX_IDLE_LAG_MS and _RELAY_LOG_DONE in str(status["Replica_SQL_Running_State"]):
         return "it lacks commits that it won't receive"
-    return _failure(status, behind_ms)
+    return _replication_error(status, lag_ms)

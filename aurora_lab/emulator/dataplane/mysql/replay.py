@@ -1,7 +1,8 @@
-"""Restores a volume from an image: a copy of its base, on which a server replays the binary log up to a moment.
+"""Restores a volume from a backup image, by replaying the binlog on a copy of its base backup.
 
-The server takes the files for a relay log. Its replication applies them, and skips the transactions that the base has
-already. It doesn't notice log that is missing, so that is checked here: a restore is complete, or it fails.
+The server reads the binlog files as a relay log. Its replication thread applies them, and skips transactions that the
+base backup already has. MySQL doesn't notice missing transactions, so this module checks for them and fails an
+incomplete restore.
 """
 
 from __future__ import annotations
@@ -13,43 +14,42 @@ from pathlib import Path
 
 from pymysql.cursors import Cursor
 
-from aurora_lab.emulator.dataplane.archive import BackupError
-from aurora_lab.emulator.dataplane.layout import copy_file
+from aurora_lab.emulator.dataplane.hard_links import copy_atomically
+from aurora_lab.emulator.dataplane.images import BackupError
 from aurora_lab.emulator.dataplane.mysql import binlog
-from aurora_lab.emulator.dataplane.mysql.backup import forget_log, read_end
-from aurora_lab.emulator.dataplane.mysql.scheduled_events import EventStatuses, concerns_events
+from aurora_lab.emulator.dataplane.mysql.backup import read_binlog_end, remove_binlog_and_uuid
+from aurora_lab.emulator.dataplane.mysql.scheduled_events import EventStatusTracker, is_event_ddl
+from aurora_lab.emulator.dataplane.mysql.server_options import build_server_options
 from aurora_lab.emulator.dataplane.mysql.servers import MySqlServers
 from aurora_lab.emulator.dataplane.mysql.sessions import connect
-from aurora_lab.emulator.dataplane.mysql.template import options
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.runtime.base import ServerSpec
-from aurora_lab.emulator.runtime.disk import is_full
-from aurora_lab.emulator.runtime.patience import wait_until
-from aurora_lab.emulator.runtime.ports import free_server_port
+from aurora_lab.emulator.runtime.disk import is_disk_full_error
+from aurora_lab.emulator.runtime.ports import find_free_port
+from aurora_lab.emulator.runtime.timeouts import wait_until
 
 CHANNEL = "replay"
-REPLAY_SECONDS = 60.0
-"""How long a server may do nothing while it replays."""
+REPLAY_STALL_SECONDS = 60.0
 STATEMENT_SECONDS = 600.0
-_DONE = "has read all relay log"
+_RELAY_LOG_DONE = "has read all relay log"
 
 
 @dataclass(slots=True)
-class Run:
-    """Log files that are replayed in one go: those between two resets of the binary log."""
+class ReplayBatch:
+    """The binlog files between two resets of the binlog, which are replayed together."""
 
     files: dict[Path, int] = field(default_factory=dict)
-    """With the number of bytes to replay."""
-    previous: str = ""
-    """The GTIDs that the newest file says came before it."""
+    """Maps each file to the number of bytes to replay."""
+    previous_gtids: str = ""
+    """The GTIDs that precede the newest file, according to its header."""
     intervals: dict[str, list[range]] = field(default_factory=dict)
     """The GTIDs in the files, by server."""
     event_ddl: list[binlog.Transaction] = field(default_factory=list)
     last_commit: float = 0.0
 
     def add(self, transaction: binlog.Transaction) -> None:
-        self.last_commit = max(self.last_commit, transaction.committed)
-        if transaction.statement and concerns_events(transaction.statement):
+        self.last_commit = max(self.last_commit, transaction.committed_at)
+        if transaction.statement and is_event_ddl(transaction.statement):
             self.event_ddl.append(transaction)
         if transaction.gtid is not None:
             server, number = transaction.gtid
@@ -57,65 +57,72 @@ class Run:
             first = intervals.pop().start if intervals and intervals[-1].stop == number else number
             intervals.append(range(first, number + 1))
 
-    def gtids(self) -> str:
-        """What the server has to have executed afterwards."""
-        own = (f"{server}:{each[0]}-{each[-1]}" for server, all_ in self.intervals.items() for each in all_)
-        return ",".join(filter(None, (self.previous, *own)))
+    def expected_gtids(self) -> str:
+        """Return the GTID set that the server must have executed after this batch."""
+        batch_gtids = (
+            f"{server}:{interval[0]}-{interval[-1]}"
+            for server, intervals in self.intervals.items()
+            for interval in intervals
+        )
+        return ",".join(filter(None, (self.previous_gtids, *batch_gtids)))
 
 
-def restore(servers: MySqlServers, image: Path, until: float | None) -> Path:
-    """A new data directory with an image's data, as they were at `until`.
+def restore_image(servers: MySqlServers, image: Path, until: float | None) -> Path:
+    """Create and return a data directory with an image's data as of `until`.
 
-    Raises BackupError if the log doesn't lead there; ServerStartError, ClusterError.
+    Raises BackupError if the binlog doesn't reach that time. Also raises ServerStartError, ClusterError.
     """
-    runs = plan(image, until)
-    making = servers.layout.new(servers.layout.seed)
-    servers.runtime.copy_tree(image / "base", making)
-    forget_log(making)
-    if runs:
-        _replay(servers, making, runs)
-    return making
+    batches = plan_replay(image, until)
+    staging = servers.layout.temp_path(servers.layout.seed)
+    servers.runtime.copy_tree(image / "base", staging)
+    remove_binlog_and_uuid(staging)
+    if batches:
+        _replay_batches(servers, staging, batches)
+    return staging
 
 
-def plan(image: Path, until: float | None) -> list[Run]:
-    """The log of an image up to the first transaction that was committed after `until`. Raises BackupError."""
-    runs: list[Run] = []
-    files = binlog.log_files(image / "log")
-    for file in _without_gaps(files):
-        if not runs or binlog.begins_anew(file):
-            runs.append(Run())
-        run = runs[-1]
-        run.files[file], run.previous = file.stat().st_size, binlog.previous_gtids(file) or run.previous
+def plan_replay(image: Path, until: float | None) -> list[ReplayBatch]:
+    """Return the batches to replay, up to the first transaction committed after `until`. Raises BackupError."""
+    batches: list[ReplayBatch] = []
+    files = binlog.list_binlog_files(image / "log")
+    for file in _require_consecutive(files):
+        if not batches or binlog.has_no_previous_gtids(file):
+            batches.append(ReplayBatch())
+        batch = batches[-1]
+        batch.files[file], batch.previous_gtids = (
+            file.stat().st_size,
+            binlog.read_previous_gtids(file) or batch.previous_gtids,
+        )
         for transaction in binlog.read_transactions(file):
-            if until is not None and transaction.committed > until:
-                run.files[file] = transaction.position
-                return runs
+            if until is not None and transaction.committed_at > until:
+                batch.files[file] = transaction.position
+                return batches
             if transaction.complete:
-                run.add(transaction)
-            else:  # the writer was writing it, or died then: it was not acknowledged
-                run.files[file] = transaction.position
+                batch.add(transaction)
+            else:  # still being written, or cut off by a crash, so never acknowledged
+                batch.files[file] = transaction.position
     reached = (files[-1].name, files[-1].stat().st_size) if files else ("", 0)
-    if (end := read_end(image)) is not None and reached < end:
+    if (end := read_binlog_end(image)) is not None and reached < end:
         raise BackupError(
             f"The backup's binary log ends before position {end[1]} of {end[0]}, which it once had."
         )
-    return runs
+    return batches
 
 
-def _without_gaps(files: Sequence[Path]) -> Iterator[Path]:
-    """Raises BackupError when the iteration gets to a missing file."""
+def _require_consecutive(files: Sequence[Path]) -> Iterator[Path]:
+    """Yield the files, and raise BackupError on reaching a gap."""
     yield from files[:1]
-    for before, file in pairwise(files):
-        if file.name != (expected := binlog.name(binlog.number(before.name) + 1)):
+    for previous, file in pairwise(files):
+        if file.name != (expected := binlog.binlog_name(binlog.binlog_number(previous.name) + 1)):
             raise BackupError(f"The binary log file {expected} is missing from the backup.")
         yield file
 
 
-def _replay(servers: MySqlServers, data: Path, runs: Sequence[Run]) -> None:
-    _put_relay_log(servers, data, runs[0])
+def _replay_batches(servers: MySqlServers, data: Path, batches: Sequence[ReplayBatch]) -> None:
+    _install_relay_log(servers, data, batches[0])
     servers.install_secrets()
     tls = servers.layout.certificate, servers.layout.key
-    settings = options(
+    settings = build_server_options(
         {},
         identifier="replay",
         version=servers.template.version,
@@ -124,78 +131,82 @@ def _replay(servers: MySqlServers, data: Path, runs: Sequence[Run]) -> None:
         tls=tls,
         data=data,
     )
-    settings["event-scheduler"] = "DISABLED"  # what events did is in the log
-    settings["innodb-strict-mode"] = "OFF"  # the writer may have had that, and has accepted every statement
-    with servers.taking_over(data) as more:
-        spec = ServerSpec("replay", servers.layout.folder, data, free_server_port(), {**settings, **more})
+    settings["event-scheduler"] = "DISABLED"  # the effects of events are already in the binlog
+    settings["innodb-strict-mode"] = "OFF"  # the writer may have had it off, and accepted every statement
+    with servers.password_reset_options(data) as init_options:
+        spec = ServerSpec(
+            "replay", servers.layout.folder, data, find_free_port(), {**settings, **init_options}
+        )
         server = servers.runtime.start(spec)
     try:
         with (
             connect(server.address, servers.password, tls[0], seconds=STATEMENT_SECONDS) as connection,
             connection.cursor() as cursor,
         ):
-            events = EventStatuses(cursor)
-            for number, run in enumerate(runs):
-                if number:
-                    # The server has to forget the transactions of the run before: the next one's have their GTIDs.
-                    cursor.execute(servers.reset_log)
-                    _put_relay_log(servers, data, run)
-                for each in run.event_ddl:
-                    if each.gtid is None or _not_executed(cursor, "{}:{}".format(*each.gtid)):
-                        events.track(each.schema, each.statement)
-                _apply(cursor)
-                if missing := _not_executed(cursor, run.gtids()):
+            events = EventStatusTracker(cursor)
+            for index, batch in enumerate(batches):
+                if index:
+                    # Reset the executed GTIDs, because this batch reuses those of the previous one.
+                    cursor.execute(servers.reset_binlog_sql)
+                    _install_relay_log(servers, data, batch)
+                for transaction in batch.event_ddl:
+                    if transaction.gtid is None or _missing_gtids(cursor, "{}:{}".format(*transaction.gtid)):
+                        events.track_statement(transaction.schema, transaction.statement)
+                _apply_relay_log(cursor)
+                if missing := _missing_gtids(cursor, batch.expected_gtids()):
                     raise BackupError(f"The backup's binary log lacks the transactions {missing}.")
-            events.restore(max(run.last_commit for run in runs))
+            events.restore_statuses(max(batch.last_commit for batch in batches))
     finally:
         server.stop()
     (data / "auto.cnf").unlink(missing_ok=True)
 
 
-def _not_executed(cursor: Cursor, gtids: str) -> str:
+def _missing_gtids(cursor: Cursor, gtids: str) -> str:
     cursor.execute("SELECT GTID_SUBTRACT(%s, @@global.gtid_executed)", (gtids,))
     ((missing,),) = cursor.fetchall()
     return " ".join(missing.split())
 
 
-def _apply(cursor: Cursor) -> None:
-    """Apply the relay log that is there. Raises BackupError, ClusterError."""
+def _apply_relay_log(cursor: Cursor) -> None:
+    """Apply the installed relay log, and wait until it is done. Raises BackupError, ClusterError."""
     cursor.execute(
         "CHANGE REPLICATION SOURCE TO SOURCE_HOST = 'none', RELAY_LOG_FILE = %s, RELAY_LOG_POS = 4 "
         f"FOR CHANNEL '{CHANNEL}'",
-        (_name(1),),
+        (_relay_log_name(1),),
     )
     cursor.execute(f"START REPLICA SQL_THREAD FOR CHANNEL '{CHANNEL}'")
     status: dict[str, object] = {}
 
-    def done() -> bool:
+    def is_done() -> bool:
         cursor.execute(f"SHOW REPLICA STATUS FOR CHANNEL '{CHANNEL}'")
         status.update(
             zip((column[0] for column in cursor.description), cursor.fetchone() or (), strict=False)
         )
         if status.get("Last_SQL_Errno"):
             error = ClusterError(f"The log could not be replayed: {status['Last_SQL_Error']}")
-            raise error if is_full(error) else BackupError(str(error))  # only a full disk is worth a retry
-        return _DONE in str(status.get("Replica_SQL_Running_State"))
+            # Retry only if the disk is full. Any other replication error means that the backup itself can't be
+            # replayed.
+            raise error if is_disk_full_error(error) else BackupError(str(error))
+        return _RELAY_LOG_DONE in str(status.get("Replica_SQL_Running_State"))
 
     def progress() -> str:
         cursor.execute("SHOW GLOBAL STATUS LIKE 'Innodb_data_written'")
         return f"{status.get('Relay_Log_File')} {status.get('Relay_Log_Pos')} {cursor.fetchall()}"
 
-    if not wait_until(done, REPLAY_SECONDS, 0.02, progress):
-        raise ClusterError(f"The log was not replayed: nothing has moved for {REPLAY_SECONDS:g} s.")
+    if not wait_until(is_done, REPLAY_STALL_SECONDS, 0.02, progress):
+        raise ClusterError(f"The binlog replay made no progress for {REPLAY_STALL_SECONDS:g} s.")
     cursor.execute(f"STOP REPLICA FOR CHANNEL '{CHANNEL}'")
     cursor.execute(f"RESET REPLICA ALL FOR CHANNEL '{CHANNEL}'")
 
 
-def _put_relay_log(servers: MySqlServers, data: Path, run: Run) -> None:
-    names = [_name(number) for number in range(1, len(run.files) + 1)]
-    for name, (file, size) in zip(names, run.files.items(), strict=True):
-        copy_file(file, data / name)
+def _install_relay_log(servers: MySqlServers, data: Path, batch: ReplayBatch) -> None:
+    names = [_relay_log_name(number) for number in range(1, len(batch.files) + 1)]
+    for name, (file, size) in zip(names, batch.files.items(), strict=True):
+        copy_atomically(file, data / name)
         with (data / name).open("r+b") as copied:
             copied.truncate(size)
     servers.runtime.write(data / f"relay-{CHANNEL}.index", "".join(f"./{name}\n" for name in names))
 
 
-def _name(number: int) -> str:
+def _relay_log_name(number: int) -> str:
     return f"relay-{CHANNEL}.{number:06}"

@@ -1,4 +1,4 @@
-"""The administrator's connections to MySQL servers: with deadlines, and kept between measurements."""
+"""Administrator connections to MySQL servers, which have timeouts and are reused between measurements."""
 
 from __future__ import annotations
 
@@ -11,11 +11,19 @@ from typing import Any
 import pymysql
 from pymysql.connections import Connection
 
-from aurora_lab.emulator.dataplane.connections import ADMINISTRATOR, STATEMENT_SECONDS, Address, KeptSessions
+from aurora_lab.emulator.dataplane.connections import (
+    ADMIN_USER,
+    STATEMENT_TIMEOUT_SECONDS,
+    Address,
+    SessionCache,
+)
 from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError
 
 CONNECT_SECONDS = 5
 Row = tuple[Any, ...]
+
+_CR_MIN_ERROR = 2000
+"""Error codes from this one on come from the client, and mean that the connection is lost."""
 
 
 def connect(
@@ -23,12 +31,13 @@ def connect(
     password: str,
     certificate: Path | None,
     *,
-    user: str = ADMINISTRATOR,
-    seconds: float | None = STATEMENT_SECONDS,
+    user: str = ADMIN_USER,
+    seconds: float | None = STATEMENT_TIMEOUT_SECONDS,
 ) -> Connection[Any]:
-    """An autocommit connection. Raises pymysql.Error.
+    """Open an autocommit connection. Raises pymysql.Error.
 
-    `certificate`: the server's own. Another program that listens on a dead server's port doesn't learn the password.
+    `certificate` pins the server's certificate, so that another program on a dead server's port can't learn the
+    password.
     """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
@@ -36,7 +45,7 @@ def connect(
         context.verify_mode = ssl.CERT_NONE
     else:
         context.load_verify_locations(certificate)
-        # The certificate itself is trusted, not the authority that has signed it.
+        # Trust the certificate itself, not the authority that signed it.
         context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     return pymysql.connect(
         host=address[0],
@@ -52,79 +61,81 @@ def connect(
     )
 
 
-class MySqlSessions(KeptSessions["tuple[Address, Connection[Any]]"]):
-    """The administrator's connections to MySQL, with the addresses that they lead to."""
+class MySqlSessions(SessionCache["tuple[Address, Connection[Any]]"]):
+    """Caches one administrator connection for each server, together with its address."""
 
     def __init__(self, address_of: Callable[[str], Address | None], password: str, certificate: Path) -> None:
         super().__init__(address_of, password)
         self._certificate = certificate
 
-    def open(self, name: str, seconds: float | None = STATEMENT_SECONDS) -> Connection[Any]:
-        """A new connection, which the caller closes. A statement may take `seconds`. Raises NotReachableError."""
-        address = self._address(name)
+    def open(self, name: str, seconds: float | None = STATEMENT_TIMEOUT_SECONDS) -> Connection[Any]:
+        """Open a new connection with a statement timeout of `seconds`. The caller closes it.
+
+        Raises NotReachableError.
+        """
+        address = self._require_address(name)
         try:
             return connect(address, self._password, self._certificate, seconds=seconds)
         except (pymysql.Error, OSError) as error:
-            raise NotReachableError(f"The server of {name} does not answer ({said(error)}).") from error
+            raise NotReachableError(
+                f"The server of {name} does not answer ({error_message(error)})."
+            ) from error
 
     @contextmanager
-    def use(self, name: str, seconds: float = STATEMENT_SECONDS) -> Iterator[Connection[Any]]:
-        """The kept connection, for one statement or a few; each may take `seconds`.
+    def use(self, name: str, seconds: float = STATEMENT_TIMEOUT_SECONDS) -> Iterator[Connection[Any]]:
+        """Lock and yield the cached connection for a few statements, each with a timeout of `seconds`.
 
-        Raises NotReachableError if the server doesn't answer, ClusterError if it refuses a statement.
+        Raises NotReachableError if the server doesn't respond, and ClusterError if it rejects a statement.
         """
-        with self._lock(name):
-            address, connection = self._kept.pop(name, (None, None))
-            if connection is not None and (not connection.open or address != self._address_of(name)):
-                _close(connection)
+        with self._instance_lock(name):
+            address, connection = self._connections.pop(name, (None, None))
+            if connection is not None and (not connection.open or address != self._resolve_address(name)):
+                _close_quietly(connection)
                 connection = None
             if connection is None:
-                address = self._address_of(name)
+                address = self._resolve_address(name)
                 connection = self.open(name)
-            vars(connection).update(_read_timeout=seconds, _write_timeout=seconds)  # it has no public way
+            vars(connection).update(_read_timeout=seconds, _write_timeout=seconds)  # no public API
             try:
                 yield connection
             except (pymysql.err.OperationalError, pymysql.err.InterfaceError, OSError) as error:
-                if connection.open and _number(error) < _CLIENT_ERRORS:
-                    raise ClusterError(f"{name}: {said(error)}") from error
-                _close(connection)
-                raise NotReachableError(f"The server of {name} does not answer ({said(error)}).") from error
+                if connection.open and _error_code(error) < _CR_MIN_ERROR:
+                    raise ClusterError(f"{name}: {error_message(error)}") from error
+                _close_quietly(connection)
+                raise NotReachableError(
+                    f"The server of {name} does not answer ({error_message(error)})."
+                ) from error
             except pymysql.Error as error:
-                raise ClusterError(f"{name}: {said(error)}") from error
+                raise ClusterError(f"{name}: {error_message(error)}") from error
             finally:
                 if connection.open and address is not None:
-                    self._kept[name] = (address, connection)
+                    self._connections[name] = (address, connection)
 
-    def rows(
-        self, name: str, sql: str, *parameters: Any, seconds: float = STATEMENT_SECONDS
+    def query(
+        self, name: str, sql: str, *parameters: Any, seconds: float = STATEMENT_TIMEOUT_SECONDS
     ) -> Sequence[Row]:
         with self.use(name, seconds) as connection, connection.cursor() as cursor:
             cursor.execute(sql, parameters or None)
             return list(cursor.fetchall())
 
-    def _end(self, kept: tuple[Address, Connection[Any]]) -> None:
-        _close(kept[1])
+    def _close_connection(self, cached: tuple[Address, Connection[Any]]) -> None:
+        _close_quietly(cached[1])
 
 
-_CLIENT_ERRORS = 2000
-"""From this number on, an error is the client's own: the connection is lost."""
+def _error_code(error: Exception) -> int:
+    code = error.args[0] if error.args else None
+    return code if isinstance(code, int) and code else _CR_MIN_ERROR
 
 
-def _number(error: Exception) -> int:
-    number = error.args[0] if error.args else None
-    return number if isinstance(number, int) and number else _CLIENT_ERRORS
-
-
-def _close(connection: Connection[Any]) -> None:
+def _close_quietly(connection: Connection[Any]) -> None:
     with suppress(pymysql.Error, OSError):
         connection.close()
 
 
-def said(error: Exception) -> str:
-    """What an error says, without its number."""
+def error_message(error: Exception) -> str:
+    """Return the first line of an error's message, without the error code."""
     return str(error.args[-1] if error.args else error).strip().split("\n")[0]
 
 
-def quoted(name: str) -> str:
-    """A name as an SQL identifier."""
+def quote_identifier(name: str) -> str:
     return f"`{name.replace('`', '``')}`"

@@ -1,11 +1,11 @@
-"""en_US.UTF-8, the locale of Aurora's databases, for machines without it.
+"""Provides en_US.UTF-8, the locale of Aurora's databases, on machines that lack it.
 
 PostgreSQL sorts text by the C library's locales, and refuses a database whose locale is missing. Small
-systems have only C, others only their own language's.
+systems have only the C locale, and others only that of their own language.
 
 The source of `en_US.utf8.tar.xz` is `localedata/locales/en_US` of glibc 2.36 (https://www.gnu.org/software/libc/), in
 which the Free Software Foundation claims no copyright. On Debian 12 (amd64), with the packages `locales` and
-`libc-bin` 2.36-9+deb12u15, this command makes its files byte for byte:
+`libc-bin` 2.36-9+deb12u15, this command reproduces its files byte for byte:
 
     localedef --no-archive -i en_US -f UTF-8 ./en_US.utf8
 """
@@ -21,14 +21,14 @@ import struct
 from functools import cache
 from pathlib import Path
 
-from aurora_lab.emulator.runtime.building import open_to_all, own_folder
-from aurora_lab.emulator.runtime.later import tarfile
+from aurora_lab.emulator.runtime.lazy_imports import tarfile
+from aurora_lab.emulator.runtime.package_cache import cache_folder, make_world_readable
 
-NAME = "en_US.UTF-8"
-PACKED = Path(__file__).with_name("en_US.utf8.tar.xz")
-ARCHIVE = Path("/usr/lib/locale/locale-archive")
-"""The system's locales, unless it has a folder for each."""
-LISTING = """#!/bin/sh
+LOCALE_NAME = "en_US.UTF-8"
+BUNDLED_LOCALE = Path(__file__).with_name("en_US.utf8.tar.xz")
+SYSTEM_ARCHIVE = Path("/usr/lib/locale/locale-archive")
+"""Holds the system's locales, unless each has a folder."""
+LOCALE_SCRIPT = """#!/bin/sh
 # What `locale -a` says, for initdb, with the locales that it leaves out.
 ls "${LOCPATH:-/usr/lib/locale}"
 test -x /usr/bin/locale && exec /usr/bin/locale -a
@@ -42,80 +42,81 @@ _CATEGORIES = {
         )
     ),
 }
-"""The file of each category, by its number in glibc; 6 is all of them."""
-_COLLATE_AND_CTYPE = 1 << 3 | 1 << 0
+"""The file of each category, by its number in glibc. 6 is LC_ALL, which has no file."""
+_COLLATE_AND_CTYPE_MASK = 1 << 3 | 1 << 0
 
 
 @cache
-def environment() -> dict[str, str]:
-    """The environment variables with which a server has NAME; empty if the system has it. Raises OSError."""
-    if _known(NAME):
+def locale_environment() -> dict[str, str]:
+    """Return the variables that give a server LOCALE_NAME, or none if the system has it. Raises OSError."""
+    if _has_locale(LOCALE_NAME):
         return {}
-    changed = ARCHIVE.stat().st_mtime_ns if ARCHIVE.is_file() else 0
-    folder = own_folder() / f"locales-{changed:x}"
+    archive_mtime = SYSTEM_ARCHIVE.stat().st_mtime_ns if SYSTEM_ARCHIVE.is_file() else 0
+    folder = cache_folder() / f"locales-{archive_mtime:x}"
     if not folder.is_dir():
-        making = folder.with_name(f".{folder.name}.{secrets.token_hex(4)}")
+        staging = folder.with_name(f".{folder.name}.{secrets.token_hex(4)}")
         try:
-            _make(making)
-            making.rename(folder)
+            _create_locale_folder(staging)
+            staging.rename(folder)
         except OSError:
-            if not folder.is_dir():  # no other process has made it either
+            if not folder.is_dir():  # otherwise another process created it first
                 raise
         finally:
-            shutil.rmtree(making, ignore_errors=True)
+            shutil.rmtree(staging, ignore_errors=True)
     return {"LOCPATH": str(folder / "locales"), "PATH": str(folder / "bin")}
 
 
-def _known(name: str) -> bool:
-    """Whether the C library knows a locale."""
-    library = ctypes.CDLL(None)
-    library.newlocale.restype = ctypes.c_void_p
-    library.freelocale.argtypes = [ctypes.c_void_p]
-    found = library.newlocale(_COLLATE_AND_CTYPE, name.encode(), None)
-    if found:
-        library.freelocale(found)
-    return bool(found)
+def _has_locale(name: str) -> bool:
+    """Whether libc can load the locale."""
+    libc = ctypes.CDLL(None)
+    libc.newlocale.restype = ctypes.c_void_p
+    libc.freelocale.argtypes = [ctypes.c_void_p]
+    locale = libc.newlocale(_COLLATE_AND_CTYPE_MASK, name.encode(), None)
+    if locale:
+        libc.freelocale(locale)
+    return bool(locale)
 
 
-def _make(folder: Path) -> None:
+def _create_locale_folder(folder: Path) -> None:
     data, programs = folder / "locales", folder / "bin"
     data.mkdir(parents=True)
     programs.mkdir()
-    if ARCHIVE.is_file():
-        take_out(ARCHIVE, data)
-    unpack(data)
-    (programs / "locale").write_text(LISTING, encoding="utf-8")
+    if SYSTEM_ARCHIVE.is_file():
+        extract_locale_archive(SYSTEM_ARCHIVE, data)
+    unpack_bundled_locale(data)
+    (programs / "locale").write_text(LOCALE_SCRIPT, encoding="utf-8")
     (programs / "locale").chmod(0o755)
-    open_to_all(folder)
+    make_world_readable(folder)
     folder.parent.chmod(0o755)
 
 
-def unpack(folder: Path) -> None:
-    """Put NAME's files into a folder of locales."""
-    with tarfile.open(PACKED) as packed:
-        packed.extraction_filter = getattr(tarfile, "data_filter", None)  # unknown to Python 3.11.3
-        packed.extractall(folder)
+def unpack_bundled_locale(folder: Path) -> None:
+    with tarfile.open(BUNDLED_LOCALE) as tar:
+        tar.extraction_filter = getattr(tarfile, "data_filter", None)  # missing in Python 3.11.3
+        tar.extractall(folder)
 
 
-def take_out(archive: Path, folder: Path) -> None:
-    """Give each locale in the system's archive a folder: with LOCPATH, the C library ignores the archive.
+def extract_locale_archive(archive: Path, folder: Path) -> None:
+    """Extract each UTF-8 locale of the system's archive, because libc ignores the archive if LOCPATH is set.
 
-    Existing databases may use these locales. The archive is a hash table of names, with the place and size of
-    each category.
+    Existing databases may use these locales. The archive is a hash table of names, with the offset and size of each
+    category.
     """
     written: dict[tuple[int, int], Path] = {}
     with archive.open("rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as data:
         _, _, table, _, size, *_ = struct.unpack_from("=14I", data)
-        for _, name_at, record in struct.iter_unpack("=3I", data[table : table + 12 * size]):
-            name = data[name_at : data.find(b"\0", name_at)].decode("ascii", "replace") if record else ""
+        for _, name_offset, record in struct.iter_unpack("=3I", data[table : table + 12 * size]):
+            name = (
+                data[name_offset : data.find(b"\0", name_offset)].decode("ascii", "replace") if record else ""
+            )
             if not name.endswith(".utf8"):
                 continue
             for number, category in _CATEGORIES.items():
-                place = struct.unpack_from("=2I", data, record + 4 + 8 * number)
+                extent = struct.unpack_from("=2I", data, record + 4 + 8 * number)
                 target = folder / name / category
                 target.parent.mkdir(parents=True, exist_ok=True)
-                if place in written:  # most languages share most categories
-                    os.link(written[place], target)
+                if extent in written:  # most languages share most categories
+                    os.link(written[extent], target)
                 else:
-                    target.write_bytes(data[place[0] : sum(place)])
-                    written[place] = target
+                    target.write_bytes(data[extent[0] : sum(extent)])
+                    written[extent] = target

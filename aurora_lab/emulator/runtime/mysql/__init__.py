@@ -1,1 +1,1 @@
-"""MySQL's servers: where their programs come from, how they run, and Amazon's changes to them."""
+"""Finds and runs MySQL servers, with plugins that emulate Amazon's changes."""

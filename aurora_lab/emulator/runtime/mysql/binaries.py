@@ -1,7 +1,7 @@
-"""Finds MySQL's programs for a version of Aurora MySQL, or gets them from conda-forge when a server first starts.
+"""Finds the MySQL binaries for a version of Aurora MySQL, and downloads them on first use.
 
-In this order: the folder in $AURORA_LAB_MYSQL_BIN, unless its MySQL is too old for the version; the lab's own,
-conda-forge, and the system's `mysqld`. New clusters get the version that the folder has, unless one is named.
+The search order is $AURORA_LAB_MYSQL_BIN (unless its MySQL is too old), the lab's cache, conda-forge, and the
+system's `mysqld`. If that variable is set, new clusters default to the version in its folder.
 """
 
 from __future__ import annotations
@@ -20,25 +20,31 @@ from pathlib import Path
 
 from filelock import FileLock
 
-from aurora_lab.emulator.runtime import building, owned
+from aurora_lab.emulator.runtime import installer, ownership, package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.binaries import Binaries
-from aurora_lab.emulator.runtime.mysql.libraries import compiled
-from aurora_lab.emulator.runtime.mysql.versions import DEFAULT, SERVERS, major, number, own_version
+from aurora_lab.emulator.runtime.mysql.libraries import find_compiled_library
+from aurora_lab.emulator.runtime.mysql.versions import (
+    DEFAULT_VERSION,
+    MYSQL_VERSIONS,
+    aurora_version_number,
+    major_version,
+    parse_version,
+)
 
-CRASHED = "crashed"
+CRASH_MARKER = "crashed"
 """The file that the plugin leaves in the data directory when ALTER SYSTEM CRASH ends a server."""
-VARIABLE = "AURORA_LAB_MYSQL_BIN"
+BIN_VARIABLE = "AURORA_LAB_MYSQL_BIN"
 PROGRAMS = ("mysqld", "mysql", "mysqldump", "mysqlbinlog", "mysql_tzinfo_to_sql")
-"""What is kept of conda-forge's package: its others take 75 MB."""
-_PLUGINS = (
+"""The programs that are kept from conda-forge's package. The others take 75 MB."""
+_PLUGIN_FOLDERS = (
     "../lib/plugin",
     "../lib/mysql/plugin",
     "../lib64/mysql/plugin",
     "../lib/x86_64-linux-gnu/mysql/plugin",
 )
-"""Where builds of MySQL have their plugins, beside the folder of `mysqld`."""
-_SURPLUS = (
+"""The plugin folders of various MySQL builds, relative to the folder of `mysqld`."""
+_UNUSED_FILES = (
     *(
         "include",
         "sbin",
@@ -64,137 +70,158 @@ _SURPLUS = (
 
 @dataclass(frozen=True, slots=True)
 class MySqlBinaries(Binaries):
-    """MySQL's programs that run on this machine."""
+    """MySQL binaries that run on this machine."""
 
     def path(self, tool: str) -> Path:
-        """The path of a program. Systems have `mysqld` in /usr/sbin, and the others in /usr/bin."""
+        """Return the path of a program. Systems have `mysqld` in /usr/sbin, and the others in /usr/bin."""
         for folder in (self.folder, self.folder.parent / "bin"):
-            if (found := folder / tool).is_file():
-                return found
+            if (file := folder / tool).is_file():
+                return file
         raise RuntimeUnavailableError(
             f"{self.source}: {self.folder} has no {tool}, which comes with MySQL's client programs"
         )
 
 
-def binaries_of(version: str) -> Binaries:
-    """The programs for a version of Aurora MySQL; they are fetched now if needed. Raises RuntimeUnavailableError."""
-    reasons = []
-    if own := given():
-        if number(major(own.version)) >= number(major(version)):
-            return own
-        reasons.append(f"{own.source} has MySQL {own.version}")
-    try:
-        return _usable(_fetched(version) / "bin", "conda-forge")
-    except RuntimeUnavailableError as error:
-        reasons.append(str(error))
-    for folder in _of_the_system():
-        with suppress(RuntimeUnavailableError):
-            found = _usable(folder, str(folder))
-            if major(found.version) == major(version):
-                return found
-            reasons.append(f"{folder} has MySQL {found.version}")
-    raise RuntimeUnavailableError(
-        f"Aurora MySQL needs MySQL {major(version)}, which isn't on this machine ({'; '.join(reasons)}). "
-        f"{building.advice()}, or install one and set {VARIABLE} to the folder of `mysqld`."
-    )
-
-
-def given() -> Binaries | None:
-    """The programs in $AURORA_LAB_MYSQL_BIN, if it is set. Raises RuntimeUnavailableError."""
-    folder = os.environ.get(VARIABLE)
-    return _usable(Path(folder).expanduser().absolute(), f"${VARIABLE}") if folder else None
-
-
-def default_version() -> str:
-    """The version of a cluster for which nobody names one."""
-    with suppress(RuntimeUnavailableError):
-        if own := given():
-            return next(
-                (each for each in reversed(tuple(SERVERS)) if major(each) == major(own.version)), DEFAULT
-            )
-    return DEFAULT
-
-
-def plugins(binaries: Binaries) -> Path:
-    """A folder with the plugins that a server of the lab loads, because MySQL looks for all of them in one folder.
+def ensure_mysql_binaries(version: str) -> Binaries:
+    """Return the binaries for a version of Aurora MySQL, downloading them if needed.
 
     Raises RuntimeUnavailableError.
     """
-    from aurora_lab.emulator.runtime.mysql.local_build import local_plugin  # noqa: PLC0415 - not at the region's start
+    reasons = []
+    if configured := configured_binaries():
+        if parse_version(major_version(configured.version)) >= parse_version(major_version(version)):
+            return configured
+        reasons.append(f"{configured.source} has MySQL {configured.version}")
+    try:
+        return _probe_binaries(_ensure_downloaded(version) / "bin", "conda-forge")
+    except RuntimeUnavailableError as error:
+        reasons.append(str(error))
+    for folder in _system_folders():
+        with suppress(RuntimeUnavailableError):
+            binaries = _probe_binaries(folder, str(folder))
+            if major_version(binaries.version) == major_version(version):
+                return binaries
+            reasons.append(f"{folder} has MySQL {binaries.version}")
+    raise RuntimeUnavailableError(
+        f"Aurora MySQL needs MySQL {major_version(version)}, which isn't on this machine ({'; '.join(reasons)}). "
+        f"{installer.download_advice()}, or install one and set {BIN_VARIABLE} to the folder of `mysqld`."
+    )
 
-    aurora = compiled("aurora") or local_plugin(building.own_folder() / "packages")
-    own = [library for library in (aurora, compiled("neighbours")) if library is not None]
+
+def configured_binaries() -> Binaries | None:
+    """Return the binaries in $AURORA_LAB_MYSQL_BIN, if it is set. Raises RuntimeUnavailableError."""
+    folder = os.environ.get(BIN_VARIABLE)
+    return _probe_binaries(Path(folder).expanduser().absolute(), f"${BIN_VARIABLE}") if folder else None
+
+
+def default_version() -> str:
+    """Return the engine version for a cluster that doesn't specify one."""
+    with suppress(RuntimeUnavailableError):
+        if configured := configured_binaries():
+            return next(
+                (
+                    version
+                    for version in reversed(tuple(MYSQL_VERSIONS))
+                    if major_version(version) == major_version(configured.version)
+                ),
+                DEFAULT_VERSION,
+            )
+    return DEFAULT_VERSION
+
+
+def ensure_plugin_folder(binaries: Binaries) -> Path:
+    """Return a folder with all plugins that the lab's servers load, because MySQL has only one plugin folder.
+
+    Raises RuntimeUnavailableError.
+    """
+    from aurora_lab.emulator.runtime.mysql.local_build import ensure_local_plugin  # noqa: PLC0415 - keeps startup fast
+
+    aurora = find_compiled_library("aurora") or ensure_local_plugin(package_cache.cache_folder() / "packages")
+    libraries = [library for library in (aurora, find_compiled_library("neighbours")) if library is not None]
     clone = next(
-        (file for place in _PLUGINS if (file := binaries.folder / place / "mysql_clone.so").is_file()), None
+        (
+            file
+            for folder in _PLUGIN_FOLDERS
+            if (file := binaries.folder / folder / "mysql_clone.so").is_file()
+        ),
+        None,
     )
     if clone is None:
         raise RuntimeUnavailableError(f"the MySQL in {binaries.folder} has no plugin mysql_clone.so")
-    ingredients = [str(clone.resolve()).encode(), *(library.read_bytes() for library in own)]
-    digest = sha256(b"\0".join(ingredients)).hexdigest()[:12]
-    target = building.own_folder() / "packages" / f"mysql-plugins-{digest}"
+    inputs = [str(clone.resolve()).encode(), *(library.read_bytes() for library in libraries)]
+    digest = sha256(b"\0".join(inputs)).hexdigest()[:12]
+    target = package_cache.cache_folder() / "packages" / f"mysql-plugins-{digest}"
     if not target.is_dir():
-        making = owned.unfinished(target)
-        making.mkdir(parents=True)
-        for library in own:
-            shutil.copyfile(library, making / f"{library.name.partition('-')[0]}.so")
-        shutil.copyfile(clone, making / clone.name)
-        building.open_to_all(making)
-        with suppress(OSError):  # another process was faster
-            making.rename(target)
-        shutil.rmtree(making, ignore_errors=True)
+        staging = ownership.staging_path(target)
+        staging.mkdir(parents=True)
+        for library in libraries:
+            shutil.copyfile(library, staging / f"{library.name.partition('-')[0]}.so")
+        shutil.copyfile(clone, staging / clone.name)
+        package_cache.make_world_readable(staging)
+        with suppress(OSError):  # another process created it first
+            staging.rename(target)
+        shutil.rmtree(staging, ignore_errors=True)
     return target
 
 
-def is_here(version: str) -> bool:
+def is_installed(version: str) -> bool:
     """Whether a cluster of this version needs no download."""
-    return bool(os.environ.get(VARIABLE)) or _place(version).is_dir()
+    return bool(os.environ.get(BIN_VARIABLE)) or _install_path(version).is_dir()
 
 
-def _place(version: str) -> Path:
-    """Where a version is, or else where it is fetched to. All users share what root has fetched, as in an image."""
-    own, shared = (_place_in(folder, version) for folder in (building.own_folder(), building.SHARED))
-    return shared if not own.is_dir() and os.access(shared, os.R_OK | os.X_OK) else own
+def _install_path(version: str) -> Path:
+    """Return where a version is, or will be, installed. All users share root's downloads, as in an image."""
+    private, shared = (
+        _install_path_in(folder, version)
+        for folder in (package_cache.cache_folder(), package_cache.SHARED_CACHE)
+    )
+    return shared if not private.is_dir() and os.access(shared, os.R_OK | os.X_OK) else private
 
 
-def _place_in(folder: Path, version: str) -> Path:
-    # conda's packages have the path of their folder written into them.
+def _install_path_in(folder: Path, version: str) -> Path:
+    # conda's packages have their installation path written into them.
+    digest = sha256(os.fsencode(folder)).hexdigest()[:6]
     return (
-        folder
-        / "packages"
-        / f"mysql-{SERVERS.get(version, own_version(version))}-{sha256(os.fsencode(folder)).hexdigest()[:6]}"
+        folder / "packages" / f"mysql-{MYSQL_VERSIONS.get(version, aurora_version_number(version))}-{digest}"
     )
 
 
-def _fetched(version: str) -> Path:
-    """The folder with a version's `bin` and `lib` from conda-forge. Raises RuntimeUnavailableError."""
-    target, server = _place(version), SERVERS.get(version, own_version(version))
+def _ensure_downloaded(version: str) -> Path:
+    """Return the folder with a version's `bin` and `lib` from conda-forge. Raises RuntimeUnavailableError."""
+    target, mysql_version = (
+        _install_path(version),
+        MYSQL_VERSIONS.get(version, aurora_version_number(version)),
+    )
     if target.is_dir():
         return target
     try:
         for folder in (target.parent.parent, target.parent):
             folder.mkdir(mode=0o755, parents=True, exist_ok=True)
             folder.chmod(0o755)
-        with FileLock(target.with_name(f".{target.name}.lock")):  # another process may be fetching it
+        with FileLock(target.with_name(f".{target.name}.lock")):  # another process may be downloading it
             if target.is_dir():
                 return target
-            building.remove_unfinished(target)
-            making = owned.unfinished(target)
-            making.mkdir()
+            package_cache.remove_stale_staging(target)
+            staging = ownership.staging_path(target)
+            staging.mkdir()
             try:
-                building.install((f"mysql-server {server}.*", f"mysql-client {server}.*"), making, target)
-                tree = making / "tree"
-                _slim(tree)
-                building.open_to_all(tree)
+                packages = (f"mysql-server {mysql_version}.*", f"mysql-client {mysql_version}.*")
+                package_cache.install_conda_packages(packages, staging, target)
+                tree = staging / "tree"
+                _remove_unused_files(tree)
+                package_cache.make_world_readable(tree)
                 tree.rename(target)
             finally:
-                shutil.rmtree(making, ignore_errors=True)
+                shutil.rmtree(staging, ignore_errors=True)
             return target
     except OSError as error:
-        raise RuntimeUnavailableError(f"MySQL {server} could not be put into {target} ({error})") from error
+        raise RuntimeUnavailableError(
+            f"MySQL {mysql_version} could not be put into {target} ({error})"
+        ) from error
 
 
-def _slim(tree: Path) -> None:
-    for path in [path for pattern in _SURPLUS for path in tree.glob(pattern)]:
+def _remove_unused_files(tree: Path) -> None:
+    for path in [path for pattern in _UNUSED_FILES for path in tree.glob(pattern)]:
         if path.is_dir() and not path.is_symlink():
             shutil.rmtree(path)
         else:
@@ -204,21 +231,21 @@ def _slim(tree: Path) -> None:
             program.unlink()
 
 
-def _of_the_system() -> Iterator[Path]:
-    """Folders that may have a `mysqld` of the system."""
-    found = shutil.which("mysqld", path=f"{os.environ.get('PATH', '')}:/usr/sbin:/usr/local/sbin")
-    if found:
-        yield Path(found).resolve().parent
+def _system_folders() -> Iterator[Path]:
+    """Yield the folders that may hold a `mysqld` of the system."""
+    program = shutil.which("mysqld", path=f"{os.environ.get('PATH', '')}:/usr/sbin:/usr/local/sbin")
+    if program:
+        yield Path(program).resolve().parent
     for folder in ("/opt/homebrew/opt", "/usr/local/opt"):
         yield from sorted(Path(folder).glob("mysql*/bin"))
 
 
 @cache
-def _usable(folder: Path, source: str) -> Binaries:
-    """The programs in a folder. Raises RuntimeUnavailableError."""
+def _probe_binaries(folder: Path, source: str) -> Binaries:
+    """Return the binaries in `folder` if they work. Raises RuntimeUnavailableError."""
     program = folder / "mysqld"
     try:
-        done = subprocess.run(
+        result = subprocess.run(
             [str(program), "--no-defaults", "--version"],
             stdin=subprocess.DEVNULL,
             capture_output=True,
@@ -228,21 +255,21 @@ def _usable(folder: Path, source: str) -> Binaries:
         )
     except (OSError, subprocess.TimeoutExpired) as error:
         raise RuntimeUnavailableError(f"{source}: mysqld does not run here ({error})") from error
-    found = re.search(r"Ver (\d+\.\d+\.\d+)", done.stdout)
-    if done.returncode or found is None or "MariaDB" in done.stdout:
-        said = (done.stderr or done.stdout).strip().splitlines()[-1:] or ["it says nothing"]
+    match = re.search(r"Ver (\d+\.\d+\.\d+)", result.stdout)
+    if result.returncode or match is None or "MariaDB" in result.stdout:
+        last_lines = (result.stderr or result.stdout).strip().splitlines()[-1:] or ["no output"]
         raise RuntimeUnavailableError(
-            f"{source}: {program} is no MySQL server that runs here ({said[0][:200]})"
+            f"{source}: {program} is no MySQL server that runs here ({last_lines[0][:200]})"
         )
-    usable = MySqlBinaries(folder, found[1], source, {})
-    usable.path("mysql_tzinfo_to_sql")  # without it, no cluster can be made
-    return usable
+    binaries = MySqlBinaries(folder, match[1], source, {})
+    binaries.path("mysql_tzinfo_to_sql")  # required to create a cluster
+    return binaries
 
 
 def main() -> int:
-    """Fetch MySQL now: for an image, or a place without a network."""
+    """Download MySQL, to prepare an image or offline use."""
     try:
-        sys.stdout.write(f"MySQL {binaries_of(default_version()).version} is here\n")
+        sys.stdout.write(f"MySQL {ensure_mysql_binaries(default_version()).version} is here\n")
     except RuntimeUnavailableError as error:
         sys.stdout.write(f"{error}\n")
         return 1

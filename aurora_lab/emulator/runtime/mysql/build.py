@@ -1,4 +1,4 @@
-"""How the libraries for MySQL's servers are compiled. `runtime/rebuild.py` runs this with the pinned compiler."""
+"""Compiles the libraries for MySQL servers. `runtime/rebuild.py` calls this with the pinned compiler."""
 
 from __future__ import annotations
 
@@ -7,10 +7,10 @@ import re
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
-from aurora_lab.emulator.runtime.mysql.libraries import NAMES, SOURCES
+from aurora_lab.emulator.runtime.mysql.libraries import LIBRARY_NAMES, SOURCE_FOLDER
 
 TARGETS = {"linux-x86_64": "x86_64-linux-gnu.2.17", "linux-aarch64": "aarch64-linux-gnu.2.17"}
-OPTIONS = [
+COMPILER_FLAGS = [
     "-shared",
     "-fPIC",
     "-O2",
@@ -23,18 +23,20 @@ OPTIONS = [
 ]
 
 
-def digest(name: str) -> str:
-    """The digest of a library's source with its headers, which the library contains."""
-    source = (SOURCES / f"{name}.c").read_bytes()
-    headers = [(SOURCES / file.decode()).read_bytes() for file in re.findall(rb'#include "(.+)"', source)]
+def source_digest(name: str) -> str:
+    """Return the digest of a library's source and headers, which is embedded in the library."""
+    source = (SOURCE_FOLDER / f"{name}.c").read_bytes()
+    headers = [
+        (SOURCE_FOLDER / file.decode()).read_bytes() for file in re.findall(rb'#include "(.+)"', source)
+    ]
     return hashlib.sha256(b"".join([source, *headers])).hexdigest()[:16]
 
 
-def build(zig: Callable[[Sequence[str], Path], None], output: Path) -> Iterator[Path]:
+def compile_libraries(zig: Callable[[Sequence[str], Path], None], output: Path) -> Iterator[Path]:
     """Compile each library for each of TARGETS into the folder `output`."""
-    for name in NAMES:
+    for name in LIBRARY_NAMES:
         for system, target in TARGETS.items():
             library = output / f"{name}-{system}.so"
-            options = [f"--target={target}", *OPTIONS, f'-DSOURCE="{digest(name)}"']
-            zig(["cc", *options, "-o", str(library), f"{name}.c"], SOURCES)
+            options = [f"--target={target}", *COMPILER_FLAGS, f'-DSOURCE="{source_digest(name)}"']
+            zig(["cc", *options, "-o", str(library), f"{name}.c"], SOURCE_FOLDER)
             yield library

@@ -1,7 +1,7 @@
-"""The libraries that every MySQL server of the lab loads: `aurora.c` and `neighbours.c` describe them.
+"""Locates the libraries that every MySQL server loads. `aurora.c` and `neighbours.c` describe them.
 
-The compiled ones are in the folder `compiled` (`runtime/rebuild.py`), so that users of Linux need no compiler. Other
-systems compile `aurora.c` when they first need it (`local_build.py`), and do without `neighbours.c`.
+Builds for Linux are checked in under `find_compiled_library` (`runtime/rebuild.py`), so that users need no compiler.
+Other systems compile `aurora.c` on first use (`local_build.py`), and run without `neighbours.c`.
 """
 
 from __future__ import annotations
@@ -10,12 +10,14 @@ import platform
 import sys
 from pathlib import Path
 
-NAMES = ("aurora", "neighbours")
-SOURCES = Path(__file__).parent
-COMPILED = SOURCES / "compiled"
+LIBRARY_NAMES = ("aurora", "neighbours")
+SOURCE_FOLDER = Path(__file__).parent
+COMPILED_FOLDER = SOURCE_FOLDER / "compiled"
 
 
-def compiled(name: str, system: str = sys.platform, machine: str = platform.machine()) -> Path | None:
-    """A library for this machine, if there is one."""
-    file = COMPILED / f"{name}-{system}-{machine.lower()}.so"
+def find_compiled_library(
+    name: str, system: str = sys.platform, machine: str = platform.machine()
+) -> Path | None:
+    """Return the checked-in library for this platform, if there is one."""
+    file = COMPILED_FOLDER / f"{name}-{system}-{machine.lower()}.so"
     return file if file.is_file() else None

@@ -1,6 +1,7 @@
 """Compiles the plugin `aurora` on a system for which the lab includes no binary, such as macOS.
 
-The system's own compiler does that in about a second. Without one, the pinned compiler is fetched, and removed again.
+The system's compiler takes about a second. If there is none, the pinned compiler is downloaded and removed
+afterwards.
 """
 
 from __future__ import annotations
@@ -16,30 +17,30 @@ from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
-from aurora_lab.emulator.runtime import building, owned
+from aurora_lab.emulator.runtime import ownership, package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from aurora_lab.emulator.runtime.compiler import fetch_zig
-from aurora_lab.emulator.runtime.mysql.build import digest
-from aurora_lab.emulator.runtime.mysql.libraries import SOURCES
+from aurora_lab.emulator.runtime.compiler import download_zig
+from aurora_lab.emulator.runtime.mysql.build import source_digest
+from aurora_lab.emulator.runtime.mysql.libraries import SOURCE_FOLDER
 
-_INHERITED = ("PATH", "TMPDIR", "DEVELOPER_DIR", "SDKROOT")
+_INHERITED_VARIABLES = ("PATH", "TMPDIR", "DEVELOPER_DIR", "SDKROOT")
 log = logging.getLogger(__name__)
 
 
 @cache
-def local_plugin(packages: Path) -> Path | None:
-    """The plugin in a folder of packages, compiled now if it isn't there. None if that fails."""
-    library = packages / f"aurora-{sys.platform}-{platform.machine()}-{digest('aurora')}.so"
+def ensure_local_plugin(packages: Path) -> Path | None:
+    """Return the plugin in the folder `packages`, compiling it if needed. Return None if that fails."""
+    library = packages / f"aurora-{sys.platform}-{platform.machine()}-{source_digest('aurora')}.so"
     if library.is_file():
         return library
-    making = owned.unfinished(library)
+    staging = ownership.staging_path(library)
     try:
-        making.mkdir(parents=True)
-        arguments = compiler_arguments(making / library.name, sys.platform)
-        if not _compiled_by_system(arguments):
-            fetch_zig(making)(["cc", *arguments], SOURCES)
-        building.open_to_all(making)
-        (making / library.name).replace(library)
+        staging.mkdir(parents=True)
+        arguments = compiler_arguments(staging / library.name, sys.platform)
+        if not _try_system_compiler(arguments):
+            download_zig(staging)(["cc", *arguments], SOURCE_FOLDER)
+        package_cache.make_world_readable(staging)
+        (staging / library.name).replace(library)
     except (RuntimeUnavailableError, OSError, subprocess.SubprocessError) as error:
         log.warning(
             "MySQL runs without Aurora's variables, such as @@aurora_server_id, because their plugin could not be "
@@ -48,29 +49,34 @@ def local_plugin(packages: Path) -> Path | None:
         )
         return None
     finally:
-        shutil.rmtree(making, ignore_errors=True)
+        shutil.rmtree(staging, ignore_errors=True)
     return library
 
 
 def compiler_arguments(library: Path, system: str) -> list[str]:
-    """For a compiler that runs in SOURCES."""
-    # The server has the missing symbols. Only Apple's linker has to be told.
+    """Return the arguments for a compiler whose working directory is SOURCE_FOLDER."""
+    # The server provides the undefined symbols. Only Apple's linker needs a flag to allow that.
     linking = ["-Wl,-undefined,dynamic_lookup"] if system == "darwin" else []
-    source = [f'-DSOURCE="{digest("aurora")}"', "aurora.c"]
+    source = [f'-DSOURCE="{source_digest("aurora")}"', "aurora.c"]
     return ["-shared", "-fPIC", "-O2", *linking, "-o", str(library), *source]
 
 
-def _compiled_by_system(arguments: Sequence[str]) -> bool:
+def _try_system_compiler(arguments: Sequence[str]) -> bool:
     # Without the command line tools, macOS's `cc` only opens a dialog that offers them.
-    usable = shutil.which("xcode-select") is None or _succeeds(["xcode-select", "--print-path"])
-    return usable and _succeeds(["cc", *arguments])
+    usable = shutil.which("xcode-select") is None or _try_command(["xcode-select", "--print-path"])
+    return usable and _try_command(["cc", *arguments])
 
 
-def _succeeds(command: Sequence[str]) -> bool:
-    environment = {name: os.environ[name] for name in _INHERITED if name in os.environ}
+def _try_command(command: Sequence[str]) -> bool:
+    environment = {name: os.environ[name] for name in _INHERITED_VARIABLES if name in os.environ}
     with suppress(OSError):
-        done = subprocess.run(
-            command, cwd=SOURCES, env=environment, stdin=subprocess.DEVNULL, capture_output=True, check=False
+        result = subprocess.run(
+            command,
+            cwd=SOURCE_FOLDER,
+            env=environment,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            check=False,
         )
-        return done.returncode == 0
+        return result.returncode == 0
     return False

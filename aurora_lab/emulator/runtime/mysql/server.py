@@ -1,7 +1,7 @@
-"""MySQL's servers as processes of this machine, whichever runtime PostgreSQL's have.
+"""Runs MySQL servers as local processes, whichever runtime is used for PostgreSQL.
 
-A server is recognized by its data directory, as PostgreSQL's are (`processes.py`): `--datadir` is on its command line,
-and its process id in `mysqld.pid`. It is one process, without children.
+Like a PostgreSQL server (`processes.py`), a MySQL server is identified by its data directory. It has `--datadir` on
+its command line, and its process id in `mysqld.pid`. It is a single process without children.
 """
 
 from __future__ import annotations
@@ -24,41 +24,45 @@ from aurora_lab.emulator.runtime.base import Server, ServerSpec, ServerStartErro
 from aurora_lab.emulator.runtime.binaries import Binaries
 from aurora_lab.emulator.runtime.embedded import EmbeddedRuntime, EmbeddedServer
 from aurora_lab.emulator.runtime.errors import PermanentStartError
-from aurora_lab.emulator.runtime.logs import HOST, last_words
-from aurora_lab.emulator.runtime.mysql.binaries import CRASHED, binaries_of, plugins
-from aurora_lab.emulator.runtime.patience import Patience
-from aurora_lab.emulator.runtime.ports import is_free
+from aurora_lab.emulator.runtime.mysql.binaries import (
+    CRASH_MARKER,
+    ensure_mysql_binaries,
+    ensure_plugin_folder,
+)
+from aurora_lab.emulator.runtime.ports import is_port_free
+from aurora_lab.emulator.runtime.server_log import HOST, output_tail
+from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 POLL_SECONDS = 0.01
 PID_FILE = "mysqld.pid"
-PRELOADED = "neighbours.so"
-_OWN = {
+PRELOAD_LIBRARY = "neighbours.so"
+_FIXED_OPTIONS = {
     "pid-file": PID_FILE,
-    # Relative to the data directory, because a long path would not be accepted.
+    # Relative to the data directory, because socket paths have a length limit.
     "socket": "mysqld.sock",
     "mysqlx": "OFF",
-    # A master user has the right that UNINSTALL PLUGIN asks for.
+    # A master user has the privilege that UNINSTALL PLUGIN requires.
     **{
         f"loose-{name}": "FORCE_PLUS_PERMANENT"
         for name in ("aurora", "AWSAuthenticationPlugin", "clone", "replica-host-status", "server-audit")
     },
 }
-_TRANSIENT = re.compile(
+_TRANSIENT_ERROR = re.compile(
     r"already in use|unable to lock|bind on|memory|too many|no space|disk is full|quota|temporarily|io_setup",
     re.IGNORECASE,
 )
-"""Errors at a start that may be gone by the next one."""
-_GREETING = 10
-"""The first byte that a MySQL server says: the version of its protocol."""
+"""Startup errors that a retry may fix."""
+_PROTOCOL_VERSION = 10
+"""The first payload byte of a MySQL server's handshake."""
 
 
 class MySqlServer(EmbeddedServer):
     """A running `mysqld`."""
 
-    def stop(self, mode: str = "fast", seconds: float = 30.0) -> None:  # noqa: ARG002 - MySQL has one way to stop
-        """Stop cleanly; after `seconds`, kill. A frozen server is killed."""
-        if not processes.frozen(self._main):
-            processes.send([self._main], signal.SIGTERM)
+    def stop(self, mode: str = "fast", seconds: float = 30.0) -> None:  # noqa: ARG002 - MySQL has one shutdown mode
+        """Shut down cleanly, and kill the server after `seconds`. A frozen server is killed at once."""
+        if not processes.is_frozen(self._main):
+            processes.send_signal([self._main], signal.SIGTERM)
             if self.wait(seconds):
                 return
         self.kill()
@@ -73,103 +77,109 @@ class MySqlRuntime(EmbeddedRuntime):
 
     @cached_property
     def binaries(self) -> Binaries:  # type: ignore[override]
-        """MySQL's programs, which are fetched if this machine lacks them. Raises RuntimeUnavailableError."""
-        return binaries_of(self.aurora_version)
+        """The MySQL binaries, downloaded on first use. Raises RuntimeUnavailableError."""
+        return ensure_mysql_binaries(self.aurora_version)
 
     @cached_property
-    def plugins(self) -> Path:
-        """The folder with the plugins that its servers load. Raises RuntimeUnavailableError."""
-        return plugins(self.binaries)
+    def plugin_folder(self) -> Path:
+        """The folder with the plugins that the servers load. Raises RuntimeUnavailableError."""
+        return ensure_plugin_folder(self.binaries)
 
     def start(self, spec: ServerSpec, seconds: float = 60.0) -> MySqlServer:
-        """Start a server unless it runs; returns once it accepts connections. Raises ServerStartError.
+        """Start a server unless it is running, and wait until it accepts connections. Raises ServerStartError.
 
-        A recovery may take minutes: `seconds` is how long the server may do nothing.
+        Recovery may take minutes, so `seconds` is a stall timeout, and CPU use counts as progress.
         """
-        spec = processes.resolved(spec)
-        patience = Patience(seconds)
+        spec = processes.resolve_spec_paths(spec)
+        timeout = StallTimeout(seconds)
         if (server := self.find(spec)) is not None:
-            server.thaw()  # whoever has frozen it may be dead
+            server.thaw()  # the process that froze it may have died
         else:
-            server = self._launch(spec)
-        while not _greets(server):
-            if not server.running():
-                raise _why_it_ended(spec)
-            if patience.ends(server.cpu_seconds):
+            server = self._spawn_mysqld(spec)
+        while not _accepts_connections(server):
+            if not server.is_running():
+                raise _startup_error(spec)
+            if timeout.expired(server.cpu_seconds):
                 server.kill()
                 raise ServerStartError(
                     f"MySQL {spec.name} accepted no connections, did nothing for {seconds:g} s and was stopped. "
-                    f"Its log {spec.log} ends: {_last_error(spec.log)}"
+                    f"Its log {spec.log_file} ends: {_first_logged_error(spec.log_file)}"
                 )
             time.sleep(POLL_SECONDS)
         return server
 
     def find(self, spec: ServerSpec) -> MySqlServer | None:
-        """The running server on the spec's data directory."""
+        """Return the server that runs on the spec's data directory."""
         data = spec.data.resolve()
-        for main, command in _mains(data):
-            port = _option(command, "port")
+        for main, command in _find_server_processes(data):
+            port = _parse_option(command, "port")
             return MySqlServer(replace(spec, data=data, port=int(port) if port else spec.port), main)
         return None
 
-    def end(self, spec: ServerSpec) -> None:
-        """End the server on the spec's data directory at once."""
+    def kill_server(self, spec: ServerSpec) -> None:
         if (server := self.find(spec)) is not None:
             server.kill()
 
-    def strays(self, below: Path, known: Collection[str]) -> list[Server]:
-        """Running servers with files below `below` whose names are not in `known`."""
-        return [server for server in running_below(below) if server.spec.name not in known]
+    def find_orphans(self, below: Path, known_names: Collection[str]) -> list[Server]:
+        return [server for server in find_mysql_servers(below) if server.spec.name not in known_names]
 
-    def run_once(self, data: Path, **options: str) -> None:
-        """Run a server that ends by itself, as for `--initialize-insecure`. Raises ToolError, PermanentStartError."""
+    def run_to_completion(self, data: Path, **options: str) -> None:
+        """Run a `mysqld` that exits by itself, as with `--initialize-insecure`.
+
+        Raises ToolError, PermanentStartError.
+        """
         log = data.with_suffix(".err")
         try:
-            self.tool(
-                data.parent, "mysqld", *_arguments(data, {**options, "log-error": str(log)}), seconds=300.0
+            self.run_tool(
+                data.parent,
+                "mysqld",
+                *_mysqld_arguments(data, {**options, "log-error": str(log)}),
+                seconds=300.0,
             )
         except ToolError as error:
-            if _has_refused(log):
+            if _is_permanent_failure(log):
                 raise PermanentStartError(
-                    f"MySQL refuses to make a data directory: {_last_error(log)}"
+                    f"MySQL refuses to make a data directory: {_first_logged_error(log)}"
                 ) from error
-            raise ToolError(f"{error} {_last_error(log)}") from error
+            raise ToolError(f"{error} {_first_logged_error(log)}") from error
         finally:
             log.unlink(missing_ok=True)
 
-    def _launch(self, spec: ServerSpec) -> MySqlServer:
-        (spec.data / CRASHED).unlink(missing_ok=True)
-        loaded = ";".join(sorted(file.name for file in self.plugins.glob("*.so") if file.name != PRELOADED))
-        where = {"port": str(spec.port), "bind-address": HOST}
+    def _spawn_mysqld(self, spec: ServerSpec) -> MySqlServer:
+        (spec.data / CRASH_MARKER).unlink(missing_ok=True)
+        plugin_names = ";".join(
+            sorted(file.name for file in self.plugin_folder.glob("*.so") if file.name != PRELOAD_LIBRARY)
+        )
+        address_options = {"port": str(spec.port), "bind-address": HOST}
         options = {
-            **where,
-            "plugin-dir": str(self.plugins),
-            "plugin-load-add": loaded,
-            **_OWN,
+            **address_options,
+            "plugin-dir": str(self.plugin_folder),
+            "plugin-load-add": plugin_names,
+            **_FIXED_OPTIONS,
             **spec.settings,
         }
-        command = [str(self.binaries.path("mysqld")), *_arguments(spec.data, options)]
+        command = [str(self.binaries.path("mysqld")), *_mysqld_arguments(spec.data, options)]
         try:
-            main = self._open(command, spec.root, spec.data, spec.log)
+            main = self._spawn_detached(command, spec.root, spec.data, spec.log_file)
         except OSError as error:
             raise ServerStartError(
-                f"MySQL {spec.name} could not be started: {files.plain(str(error))}."
+                f"MySQL {spec.name} could not be started: {files.add_disk_full_advice(str(error))}."
             ) from error
         return MySqlServer(spec, main)
 
-    def _environment(self, root: Path) -> dict[str, str]:
-        environment = super()._environment(root)
+    def _server_environment(self, root: Path) -> dict[str, str]:
+        environment = super()._server_environment(root)
         environment["AURORA_TOPOLOGY"] = str(root / "replica_host_status.sql")
-        if (self.plugins / PRELOADED).is_file():
-            environment["LD_PRELOAD"] = str(self.plugins / PRELOADED)
+        if (self.plugin_folder / PRELOAD_LIBRARY).is_file():
+            environment["LD_PRELOAD"] = str(self.plugin_folder / PRELOAD_LIBRARY)
         return environment
 
 
-def running_below(folder: Path) -> Iterator[MySqlServer]:
-    """Every running MySQL server with its data below a folder."""
+def find_mysql_servers(folder: Path) -> Iterator[MySqlServer]:
+    """Yield every running MySQL server whose data directory is below `folder`."""
     folder = folder.resolve()
-    for pid, command in processes.command_lines("mysqld"):
-        data, port = _option(command, "datadir"), _option(command, "port")
+    for pid, command in processes.scan_command_lines("mysqld"):
+        data, port = _parse_option(command, "datadir"), _parse_option(command, "port")
         if data and port and Path(data).is_relative_to(folder):
             with contextlib.suppress(psutil.Error):
                 yield MySqlServer(
@@ -177,75 +187,77 @@ def running_below(folder: Path) -> Iterator[MySqlServer]:
                 )
 
 
-def _mains(data: Path) -> Iterator[tuple[psutil.Process, list[str]]]:
-    """The process of the server on `data`, if there is one. One that has just begun has no file yet."""
+def _find_server_processes(data: Path) -> Iterator[tuple[psutil.Process, list[str]]]:
+    """Yield the process and command line of the server on `data`. A new server may have no pid file yet."""
     with contextlib.suppress(OSError, ValueError, psutil.Error):
         process = psutil.Process(int((data / PID_FILE).read_text(encoding="ascii")))
-        command = processes.command_line(process)
-        if _option(command, "datadir") == str(data) and processes.alive(process):
+        command = processes.read_command_line(process)
+        if _parse_option(command, "datadir") == str(data) and processes.is_alive(process):
             yield process, command
             return
     if (data / "ibdata1").exists():
-        for pid, command in processes.command_lines(str(data)):
-            if _option(command, "datadir") == str(data):
+        for pid, command in processes.scan_command_lines(str(data)):
+            if _parse_option(command, "datadir") == str(data):
                 with contextlib.suppress(psutil.Error):
                     process = psutil.Process(pid)
-                    if processes.alive(process):
+                    if processes.is_alive(process):
                         yield process, command
 
 
-def _option(command: list[str], name: str) -> str | None:
-    """The value of an option on the command line of a `mysqld`."""
+def _parse_option(command: list[str], name: str) -> str | None:
+    """Return the value of an option on a `mysqld` command line."""
     if not command or Path(command[0]).name != "mysqld":
         return None
     prefix = f"--{name}="
-    return next((word.removeprefix(prefix) for word in command if word.startswith(prefix)), None)
+    return next((argument.removeprefix(prefix) for argument in command if argument.startswith(prefix)), None)
 
 
-def _arguments(data: Path, options: Mapping[str, str]) -> list[str]:
+def _mysqld_arguments(data: Path, options: Mapping[str, str]) -> list[str]:
     return ["--no-defaults", f"--datadir={data}", *(f"--{name}={value}" for name, value in options.items())]
 
 
-def _greets(server: MySqlServer) -> bool:
-    """Whether the server accepts connections: it speaks first. Another program may have its port."""
+def _accepts_connections(server: MySqlServer) -> bool:
+    """Whether the server sends its handshake. Another program may be listening on its port."""
     if not (server.spec.data / PID_FILE).is_file():
         return False
     with contextlib.suppress(OSError), socket.create_connection(server.address, timeout=2.0) as probe:
-        said = probe.recv(5)
-        return len(said) == 5 and said[4] == _GREETING
+        header = probe.recv(5)
+        return len(header) == 5 and header[4] == _PROTOCOL_VERSION
     return False
 
 
-def _why_it_ended(spec: ServerSpec) -> ServerStartError:
-    if not is_free(HOST, spec.port):
+def _startup_error(spec: ServerSpec) -> ServerStartError:
+    if not is_port_free(HOST, spec.port):
         return ServerStartError(
             f"MySQL {spec.name} could not start: port {spec.port} of {HOST} is taken by another program."
         )
-    kind = PermanentStartError if _has_refused(spec.log) else ServerStartError
-    return kind(f"MySQL {spec.name} ended as it started. Its log {spec.log} says: {_last_error(spec.log)}")
+    error_class = PermanentStartError if _is_permanent_failure(spec.log_file) else ServerStartError
+    return error_class(
+        f"MySQL {spec.name} exited during startup. Its log {spec.log_file} says: {_first_logged_error(spec.log_file)}"
+    )
 
 
-def _has_refused(log: Path) -> bool:
-    """Whether a server has given up by itself, for a reason that will still be there at its next start."""
-    errors = [line for line in _since_last_start(log).splitlines() if "[ERROR]" in line]
-    return bool(errors) and errors[-1].endswith("Aborting") and not any(map(_TRANSIENT.search, errors))
+def _is_permanent_failure(log: Path) -> bool:
+    """Whether the server aborted for a reason that a retry won't fix."""
+    errors = [line for line in _read_log_since_start(log).splitlines() if "[ERROR]" in line]
+    return bool(errors) and errors[-1].endswith("Aborting") and not any(map(_TRANSIENT_ERROR.search, errors))
 
 
-def _last_error(log: Path) -> str:
-    """The first error since the server's last start: those after it are consequences."""
-    text = _since_last_start(log)
+def _first_logged_error(log: Path) -> str:
+    """Return the first error since the server's last start. Later errors are usually consequences of it."""
+    text = _read_log_since_start(log)
     for line in text.splitlines():
         if "[ERROR]" in line:
-            return files.plain(line.partition("] ")[2].rpartition("] ")[2])
-    return files.plain(last_words(text)) if text else "(no log)"
+            return files.add_disk_full_advice(line.partition("] ")[2].rpartition("] ")[2])
+    return files.add_disk_full_advice(output_tail(text)) if text else "(no log)"
 
 
-def _since_last_start(log: Path) -> str:
+def _read_log_since_start(log: Path) -> str:
     with contextlib.suppress(OSError), log.open("rb") as file:
         file.seek(max(0, os.fstat(file.fileno()).st_size - 65536))
         text = file.read().decode("utf-8", "replace")
-        first_line = (
+        start_marker = (
             "Server - start." if "Server - start." in text else "starting as process"
-        )  # 8.4's, or 8.0's
-        return text.rpartition(first_line)[2]
+        )  # the wording of 8.4, or of 8.0
+        return text.rpartition(start_marker)[2]
     return ""

@@ -1,7 +1,8 @@
-"""The versions of Aurora MySQL that a region offers, and the MySQL that runs each.
+"""The Aurora MySQL versions that a region offers, and the MySQL version that runs each.
 
-The API's name ends with Aurora's own version (FACTS 12.16). Since 8.4, that is also MySQL's. Before, 3.05
-was compatible with MySQL 8.0.32, for example. conda-forge's newest MySQL 8.4 is 8.4.2, so that runs Aurora's 8.4.7.
+An engine version in the API ends with Aurora's version number (FACTS 12.16). Since 8.4, that is also MySQL's number.
+Before that they differed, and 3.05 was compatible with MySQL 8.0.32, for example. Aurora 8.4.7 runs on MySQL 8.4.2,
+the newest 8.4 on conda-forge.
 """
 
 from __future__ import annotations
@@ -10,30 +11,34 @@ import re
 from collections.abc import Mapping
 from pathlib import Path
 
-DEFAULT = "8.4.mysql_aurora.8.4.7"
-EARLIER = "8.4.mysql_aurora.8.4.2"
-"""The default of earlier releases of the lab, which AWS never had. It keeps the parameters' defaults that it had."""
-SERVERS: Mapping[str, str] = {"8.0.mysql_aurora.3.05.2": "8.0.32", EARLIER: "8.4.2", DEFAULT: "8.4.2"}
-"""The offered versions, the oldest first, and their servers."""
-LENIENT = "lenient"
-"""A file beside a volume's data: nobody has to be told that its default `sql_mode` isn't strict."""
+DEFAULT_VERSION = "8.4.mysql_aurora.8.4.7"
+LEGACY_VERSION = "8.4.mysql_aurora.8.4.2"
+"""The default of earlier releases of the lab, which AWS never offered. It keeps its original parameter defaults."""
+MYSQL_VERSIONS: Mapping[str, str] = {
+    "8.0.mysql_aurora.3.05.2": "8.0.32",
+    LEGACY_VERSION: "8.4.2",
+    DEFAULT_VERSION: "8.4.2",
+}
+"""Maps each offered engine version, oldest first, to its MySQL version."""
+LENIENT_MARKER = "lenient"
+"""A file next to a volume's data. If it exists, no warning is needed that the default `sql_mode` isn't strict."""
 
 
-def made_lenient(data: Path) -> bool:
-    """Whether a data directory is of a release with Aurora's `sql_mode`. The same release added this table."""
+def has_lenient_sql_mode(data: Path) -> bool:
+    """Whether a data directory comes from a release with Aurora's `sql_mode`. That release also added this table."""
     return (data / "mysql" / "rds_configuration.ibd").exists()
 
 
-def major(version: str) -> str:
-    """As `8.4`."""
+def major_version(version: str) -> str:
+    """Return the major version, such as `8.4`."""
     return ".".join(version.split(".")[:2])
 
 
-def own_version(version: str) -> str:
-    """Aurora's own version, as `3.05.2` or `8.4.7`, which SQL shows."""
+def aurora_version_number(version: str) -> str:
+    """Return Aurora's version number as SQL shows it, such as `3.05.2` or `8.4.7`."""
     return version.rpartition("mysql_aurora.")[2]
 
 
-def number(version: str) -> tuple[int, ...]:
-    """A version in a comparable form."""
+def parse_version(version: str) -> tuple[int, ...]:
+    """Return a comparable tuple."""
     return tuple(int(part) for part in re.findall(r"\d+", version))

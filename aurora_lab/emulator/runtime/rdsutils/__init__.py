@@ -1,7 +1,7 @@
-"""`rdsutils`: Amazon's changes to PostgreSQL itself, as a library that every server of the lab preloads.
+"""Locates `rdsutils`, the library that every server preloads to emulate Amazon's changes to PostgreSQL.
 
-`rdsutils.c` describes them. The compiled libraries are beside it (`runtime/rebuild.py`), so that users need no
-compiler: for Linux, and each major version of PostgreSQL in the lab. Other systems do without it.
+`rdsutils.c` describes the changes. Libraries for Linux and each major version are checked in next to it
+(`runtime/rebuild.py`), so that users need no compiler. Other systems run without it.
 """
 
 from __future__ import annotations
@@ -16,7 +16,9 @@ FOLDER = Path(__file__).parent
 SOURCE = FOLDER / f"{NAME}.c"
 
 
-def compiled(major: int, system: str = sys.platform, machine: str = platform.machine()) -> Path | None:
-    """The library for a major version of PostgreSQL on this machine, if there is one."""
+def find_compiled_library(
+    major: int, system: str = sys.platform, machine: str = platform.machine()
+) -> Path | None:
+    """Return the library for a major version of PostgreSQL on this platform, if there is one."""
     file = FOLDER / f"{system}-{machine.lower()}-{major}.so"
     return file if file.is_file() else None

@@ -1,4 +1,4 @@
-"""How `rdsutils.c` is compiled. `runtime/rebuild.py` runs this with the pinned compiler and headers."""
+"""Compiles `rdsutils.c`. `runtime/rebuild.py` calls this with the pinned compiler and headers."""
 
 from __future__ import annotations
 
@@ -9,25 +9,34 @@ from pathlib import Path
 from aurora_lab.emulator.runtime.rdsutils import FOLDER, SOURCE
 
 TARGETS = {"linux-x86_64": "x86_64-linux-gnu", "linux-aarch64": "aarch64-linux-gnu"}
-OPTIONS = ["-c", "-fPIC", "-O2", "-g0", "-fno-sanitize=all", "-fno-stack-protector", "-Wall", "-Werror"]
+COMPILER_FLAGS = [
+    "-c",
+    "-fPIC",
+    "-O2",
+    "-g0",
+    "-fno-sanitize=all",
+    "-fno-stack-protector",
+    "-Wall",
+    "-Werror",
+]
 
 
-def digest() -> str:
-    """The digest of the source, which the library contains."""
+def source_digest() -> str:
+    """Return the digest of the source, which is embedded in the library."""
     return hashlib.sha256(SOURCE.read_bytes()).hexdigest()[:16]
 
 
-def build(
+def compile_libraries(
     zig: Callable[[Sequence[str], Path], None], major: int, headers: Path, output: Path
 ) -> Iterator[Path]:
-    """Compile for each of TARGETS into the folder `output`. `headers`: `include/server` of that major version."""
-    compiled = str(output / "rdsutils.o")
+    """Compile for each of TARGETS into the folder `output`. `headers` is that version's `include/server`."""
+    object_file = str(output / "rdsutils.o")
     for name, target in TARGETS.items():
         # PostgreSQL's `ereport` stores `__FILE__`, so neither the source nor a header may have an absolute path.
         paths = [f"-I{headers}", f"-ffile-prefix-map={headers}=include/server"]
-        options = [f"--target={target}", *OPTIONS, *paths, f'-DSOURCE="{digest()}"']
-        zig(["cc", *options, "-o", compiled, SOURCE.name], FOLDER)
-        # It links no C library, because the server has loaded one: so it works with glibc and musl.
+        options = [f"--target={target}", *COMPILER_FLAGS, *paths, f'-DSOURCE="{source_digest()}"']
+        zig(["cc", *options, "-o", object_file, SOURCE.name], FOLDER)
+        # libc isn't linked, because the server has already loaded one. So the library works with glibc and musl.
         library = output / f"{name}-{major}.so"
-        zig(["ld.lld", "-shared", "-s", "-z", "now", "-o", str(library), compiled], FOLDER)
+        zig(["ld.lld", "-shared", "-s", "-z", "now", "-o", str(library), object_file], FOLDER)
         yield library

@@ -1,6 +1,6 @@
 """Forwards bytes between sockets in C, so that the router's speed doesn't depend on how Python was built.
 
-The compiled libraries are beside `relay.c` (`runtime/rebuild.py`), for Linux. Other systems forward in Python.
+Libraries for Linux are checked in next to `relay.c` (`runtime/rebuild.py`). Other systems forward in Python.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ class _Result(ctypes.Structure):
     )
 
 
-class Incomplete(NamedTuple):
+class IncompleteTransfer(NamedTuple):
     """A transfer that hit the end of a stream, a full socket or an error. Its bytes are in the buffer."""
 
     source: int
@@ -35,7 +35,7 @@ class Incomplete(NamedTuple):
 
 
 class Relay:
-    """Forwards for the sockets of one epoll object. Raises OSError if no library runs on this machine."""
+    """Forwards data for the sockets of one epoll object. Raises OSError if there is no library for this machine."""
 
     def __init__(self, epoll: int, buffer: bytearray) -> None:
         self._relay = ctypes.CDLL(str(FOLDER / f"{sys.platform}-{os.uname().machine}.so")).relay
@@ -52,17 +52,17 @@ class Relay:
             ctypes.byref(self._result),
         )
 
-    def route(self, source: int, sink: int) -> None:
-        """Forward what `source` receives to `sink`; with 0, no longer."""
+    def set_route(self, source: int, sink: int) -> None:
+        """Forward the data that `source` receives to `sink`. A `sink` of 0 stops forwarding."""
         if source < MAX_DESCRIPTORS:
             self._sinks[source] = sink
 
-    def run(self) -> tuple[list[tuple[int, int]], Incomplete | None]:
-        """Forward until the caller is needed. Returns epoll's other events, and the transfer that didn't complete."""
+    def run(self) -> tuple[list[tuple[int, int]], IncompleteTransfer | None]:
+        """Forward until the caller has to act. Return epoll's other events and the incomplete transfer, if any."""
         self._relay(*self._arguments)
         result = self._result
         events = [(fd, bits) for fd, bits in result.events[: result.ready]]
         if not result.source:
             return events, None
         error = OSError(result.error, os.strerror(result.error)) if result.error else None
-        return events, Incomplete(result.source, result.received, result.sent, error)
+        return events, IncompleteTransfer(result.source, result.received, result.sent, error)

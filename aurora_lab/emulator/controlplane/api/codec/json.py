@@ -40,7 +40,7 @@ from aurora_lab.emulator.controlplane.api.codec.base import (
     write_error,
 )
 from aurora_lab.emulator.controlplane.api.errors import AwsError
-from aurora_lab.emulator.runtime.later import cbor2
+from aurora_lab.emulator.runtime.lazy_imports import cbor2
 
 if TYPE_CHECKING:
     from botocore.model import OperationModel, ServiceModel

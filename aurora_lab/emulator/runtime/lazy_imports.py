@@ -1,6 +1,6 @@
-"""Libraries that are imported when they are first used, so that a region is ready sooner, and smaller.
+"""Libraries that are imported on first use, so that a region starts faster and uses less memory.
 
-    from aurora_lab.emulator.runtime.later import psycopg
+    from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
 Use them inside functions only. A test lists what a region has imported when it is ready.
 """
@@ -23,12 +23,12 @@ __all__ = [
     "tarfile",
 ]
 
-_importing = threading.RLock()
-"""Two threads that enter a package by different modules may each wait for the other's."""
+_import_lock = threading.RLock()
+"""Two threads that import different modules of one package could otherwise deadlock."""
 
 
-class _Later:
-    """Stands for a module. `importlib.util.LazyLoader` isn't safe with threads before Python 3.12."""
+class _LazyModule:
+    """A proxy for a module. `importlib.util.LazyLoader` isn't thread-safe before Python 3.12."""
 
     def __init__(self, name: str) -> None:
         self._name = name
@@ -36,7 +36,7 @@ class _Later:
 
     def __getattr__(self, name: str) -> Any:
         if self._module is None:
-            with _importing:
+            with _import_lock:
                 import_module(self._name.partition(".")[0])
                 self._module = import_module(self._name)
         return getattr(self._module, name)
@@ -54,12 +54,12 @@ if TYPE_CHECKING:
     import scramp  # type: ignore[import-untyped]
     from psycopg import sql
 else:
-    botocore_exceptions = _Later("botocore.exceptions")
-    botocore_loaders = _Later("botocore.loaders")
-    botocore_model = _Later("botocore.model")
-    cbor2 = _Later("cbor2")
-    difflib = _Later("difflib")
-    psycopg = _Later("psycopg")
-    scramp = _Later("scramp")
-    sql = _Later("psycopg.sql")
-    tarfile = _Later("tarfile")
+    botocore_exceptions = _LazyModule("botocore.exceptions")
+    botocore_loaders = _LazyModule("botocore.loaders")
+    botocore_model = _LazyModule("botocore.model")
+    cbor2 = _LazyModule("cbor2")
+    difflib = _LazyModule("difflib")
+    psycopg = _LazyModule("psycopg")
+    scramp = _LazyModule("scramp")
+    sql = _LazyModule("psycopg.sql")
+    tarfile = _LazyModule("tarfile")

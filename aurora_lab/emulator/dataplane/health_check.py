@@ -1,0 +1,118 @@
+"""The readers' health check, replica lag, and the metrics of PostgreSQL instances.
+
+A reader passes the health check while it streams WAL. Its lag is the time since the writer was at the reader's
+current LSN.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from dataclasses import dataclass, field, replace
+from time import monotonic, time
+
+from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
+from aurora_lab.emulator.dataplane.types import Measurement
+
+_MAX_LSN_SAMPLES = 600
+HEALTH_CHECK_TIMEOUT_SECONDS = 1.0
+"""The timeout on an open connection. Opening one may take two seconds more."""
+_HEALTH_CHECK_SQL = """
+    SELECT reader,
+           (CASE WHEN reader THEN coalesce(pg_last_wal_replay_lsn(), '0/0') ELSE pg_current_wal_flush_lsn() END
+            - '0/0')::bigint,
+           CASE WHEN NOT reader THEN (
+               SELECT string_agg(concat_ws(' ', application_name, state, flush_lsn), ', ' ORDER BY pid)
+               FROM pg_stat_replication WHERE usename = 'rdsrepladmin'
+           ) END,
+           reader AND NOT EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')
+    FROM (SELECT pg_is_in_recovery() AS reader) AS r
+"""
+_METRICS_SQL = """
+    SELECT (SELECT count(*) FROM pg_stat_activity
+            WHERE backend_type = 'client backend' AND usename <> 'rdsadmin'),
+           (SELECT coalesce(sum(blks_read), 0)::bigint FROM pg_stat_database WHERE datname <> 'rdsadmin'),
+           {writes}, wal_bytes::bigint
+    FROM pg_stat_wal
+"""
+_WAL_WRITES_SQL = "wal_write"
+_WAL_WRITES_SINCE_18_SQL = "(SELECT coalesce(sum(writes), 0)::bigint FROM pg_stat_io WHERE object = 'wal')"
+
+
+@dataclass(frozen=True, slots=True)
+class WalSample:
+    """The writer's WAL position at one time. If two samples are equal, nothing was written between them."""
+
+    lsn: int
+    replication_states: str
+    """The name, state and flushed LSN of each server that streams from the writer."""
+    at: float = field(compare=False)
+    """The time of the measurement, in seconds since the epoch."""
+
+
+class LagTracker:
+    """Records when the writer reached each LSN, to compute replica lag. Thread-safe."""
+
+    def __init__(self) -> None:
+        self._lsn_history: deque[tuple[float, int]] = deque(maxlen=_MAX_LSN_SAMPLES)
+        self.last_sample: WalSample | None = None
+        self.idle_measurements: dict[str, tuple[object, Measurement]] = {}
+        """By instance: the server's activity marker, and the measurement right after it, if that found it idle."""
+
+    def record_writer_lsn(self, lsn: int, replication_states: str = "", measured_at: float = 0.0) -> None:
+        self._lsn_history.append((monotonic(), lsn))
+        self.last_sample = WalSample(lsn, replication_states, measured_at)
+
+    def lag_ms(self, lsn: int) -> float:
+        """Return the milliseconds since the writer was first seen beyond `lsn`, or 0 if it never was."""
+        for seen_at, writer_lsn in list(self._lsn_history):
+            if writer_lsn > lsn:
+                return (monotonic() - seen_at) * 1000
+        return 0.0
+
+    def reset(self) -> None:
+        """Clear the history, after the writer has changed."""
+        self._lsn_history.clear()
+        self.last_sample = None
+
+
+def run_health_check(servers: PostgreSqlServers, lag: LagTracker, name: str, brief: bool) -> Measurement:
+    """Return an instance's role, lag and replication state and, unless `brief`, its metrics.
+
+    Raise NotReachableError.
+    """
+    server = servers.require_running(name)
+    lag.idle_measurements.pop(name, None)
+    measured_at = time()
+    ((is_reader, lsn, replication_states, is_disconnected),) = servers.sessions.query(
+        name, _HEALTH_CHECK_SQL, seconds=HEALTH_CHECK_TIMEOUT_SECONDS
+    )
+    if not is_reader:
+        lag.record_writer_lsn(lsn, replication_states or "", measured_at)
+    lag_ms = lag.lag_ms(lsn) if is_reader else None
+    replication_error = "it receives no WAL" if is_disconnected else ""
+    if brief:
+        return Measurement(is_reader, lsn, lag_ms, 0, 0, stuck=replication_error)
+    # Read the memory first, because the queries below increase it.
+    memory, cpu = server.memory_bytes(), server.cpu_seconds()
+    writes_sql = _WAL_WRITES_SQL if servers.template.metadata().major < 18 else _WAL_WRITES_SINCE_18_SQL
+    ((connections, pages, wal_writes, wal_bytes),) = servers.sessions.query(
+        name, _METRICS_SQL.format(writes=writes_sql), seconds=HEALTH_CHECK_TIMEOUT_SECONDS
+    )
+    return Measurement(
+        is_reader, lsn, lag_ms, connections, memory, cpu, pages, wal_writes, wal_bytes, replication_error
+    )
+
+
+def run_idle_health_check(servers: PostgreSqlServers, lag: LagTracker, name: str) -> Measurement:
+    """Reuse the last measurement if the server has been inactive since. A new session would cost it 20 ms."""
+    server = servers.require_running(name)
+    measured_at, trace, sample = time(), server.activity_marker(), lag.last_sample
+    previous_trace, measurement = lag.idle_measurements.get(name, (None, None))
+    if measurement is None or trace is None or trace != previous_trace or sample is None:
+        measurement = run_health_check(servers, lag, name, brief=False)
+        if measurement.is_idle:
+            lag.idle_measurements[name] = (trace, measurement)
+        return measurement
+    if not measurement.in_recovery:
+        lag.last_sample = replace(sample, at=measured_at)
+    return replace(measurement, cpu_seconds=server.cpu_seconds())

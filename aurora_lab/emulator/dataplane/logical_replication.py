@@ -1,0 +1,348 @@
+"""Logical replication from a cluster to its clone, database by database, for blue/green deployments.
+
+    publish          the source gets a publication and a slot in each database, so it keeps its WAL
+    (clone)          the target has everything up to `clone_lsn`; then it may be upgraded
+    subscribe        the target receives everything that was committed after that LSN
+    copy_sequences   sequence values are not replicated, so they are copied at the end
+    unsubscribe, unpublish
+
+PostgreSQL's logical replication leaves out DDL, large objects and unlogged tables. Fingerprints detect such
+unreplicated changes, and an event trigger on the source warns about GRANT and REVOKE. The module's functions
+stop writes for the switchover.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from typing import Final
+
+from aurora_lab.emulator.dataplane.configuration import format_conninfo
+from aurora_lab.emulator.dataplane.connections import ADMIN_USER, AdminConnection, first_error_line
+from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
+from aurora_lab.emulator.dataplane.template import read_sql_file
+from aurora_lab.emulator.dataplane.types import ClusterError
+from aurora_lab.emulator.dataplane.wal_files import read_timeline_ends
+from aurora_lab.emulator.runtime.lazy_imports import psycopg, sql
+
+_DATABASES_SQL = """
+    SELECT datname, oid::bigint FROM pg_database
+    WHERE datallowconn AND NOT datistemplate AND datconnlimit <> -2 AND datname <> 'rdsadmin' ORDER BY oid
+"""
+_SUBSCRIPTION_SQL = """
+    SELECT s.oid::bigint, s.subenabled, s.subconninfo FROM pg_subscription s JOIN pg_database d ON d.oid = s.subdbid
+    WHERE d.datname = current_database() AND s.subname = %s
+"""
+_SEQUENCES_SQL = """
+    SELECT schemaname, sequencename, last_value FROM pg_sequences WHERE last_value IS NOT NULL
+"""
+
+_WARNING_TRIGGER_NAME = "rds_privileges_not_replicated"
+_WARNING_FUNCTION_SQL = """
+    CREATE OR REPLACE FUNCTION pg_catalog.{}() RETURNS event_trigger LANGUAGE plpgsql AS $$
+    BEGIN
+        RAISE WARNING 'This % is not replicated to the green environment.', tg_tag
+            USING HINT = 'Execute it there, too.';
+    END $$
+"""
+_WARNING_TRIGGER_SQL = """
+    CREATE EVENT TRIGGER {0} ON ddl_command_end
+    WHEN TAG IN ('GRANT', 'REVOKE', 'ALTER DEFAULT PRIVILEGES') EXECUTE FUNCTION pg_catalog.{0}()
+"""
+
+SCHEMA_FINGERPRINT_SQL, GRANTS_FINGERPRINT_SQL = (
+    read_sql_file("schema_mark.sql"),
+    read_sql_file("grants_mark.sql"),
+)
+VIEWS_FINGERPRINT_SQL = """
+    SELECT md5(string_agg(format('%s %s', oid, relfilenode), ',' ORDER BY oid)) FROM pg_class
+    WHERE relkind = 'm' AND relpersistence <> 't'
+"""
+"""Detects a REFRESH, which gives a materialized view a new file."""
+FINGERPRINT_QUERIES: Final[Mapping[str, str]] = {
+    "schema": SCHEMA_FINGERPRINT_SQL,
+    "views": VIEWS_FINGERPRINT_SQL,
+    "grants": GRANTS_FINGERPRINT_SQL,
+}
+"""Queries that fingerprint everything that logical replication leaves out, to detect changes."""
+
+
+class LogicalReplication:
+    """Replication from a source to its clone. Methods are idempotent, and raise NotReachableError or ClusterError."""
+
+    def __init__(
+        self, name: str, source: PostgreSqlServers, writer: str, copy: PostgreSqlServers, copys_writer: str
+    ) -> None:
+        """`name` names the publications and subscriptions, and is the prefix of the slots."""
+        self.name = name
+        self._source, self._source_writer = source, writer
+        self._target, self._target_writer = copy, copys_writer
+
+    def slot_name(self, oid: int) -> str:
+        """Return the name of the replication slot for a database of the source."""
+        return f"{self.name}_{oid}"
+
+    def publish(self) -> int:
+        """Create a publication and a replication slot in each source database. Return the number of databases."""
+        for database, oid in _list_databases(self._source, self._source_writer).items():
+            with _connect(self._source, self._source_writer, database) as connection:
+                publications = connection.execute(
+                    "SELECT FROM pg_publication WHERE pubname = %s", (self.name,)
+                )
+                if not publications.fetchall():
+                    connection.execute(
+                        sql.SQL("CREATE PUBLICATION {} FOR ALL TABLES").format(sql.Identifier(self.name))
+                    )
+                slot = self.slot_name(oid)
+                slots = connection.execute("SELECT FROM pg_replication_slots WHERE slot_name = %s", (slot,))
+                if not slots.fetchall():
+                    connection.execute("SELECT pg_create_logical_replication_slot(%s, 'pgoutput')", (slot,))
+                install_grant_warnings(connection)
+        return len(_list_databases(self._source, self._source_writer))
+
+    def unreplicated_fingerprints(self) -> dict[str, dict[str, str]]:
+        """Return the result of each of FINGERPRINT_QUERIES, by database."""
+        fingerprints: dict[str, dict[str, str]] = {name: {} for name in FINGERPRINT_QUERIES}
+        for database in _list_databases(self._source, self._source_writer):
+            with _connect(self._source, self._source_writer, database) as connection:
+                for name, query in FINGERPRINT_QUERIES.items():
+                    ((digest,),) = connection.execute(query.encode()).fetchall()
+                    fingerprints[name][database] = str(digest)
+        return fingerprints
+
+    def foreign_slots_and_subscriptions(self) -> list[str]:
+        """Describe the source's other logical replication slots, and its subscriptions."""
+        query = """
+            SELECT 'the replication slot ' || slot_name FROM pg_replication_slots
+            WHERE slot_type = 'logical' AND NOT starts_with(slot_name, %s)
+            UNION ALL SELECT 'the subscription ' || subname FROM pg_subscription ORDER BY 1
+        """
+        return [str(name) for (name,) in self._source.sessions.query(self._source_writer, query, self.name)]
+
+    def failure_reason(self) -> str:
+        """Return why the target isn't replicating, or an empty string if it is."""
+        inactive_query = (
+            "SELECT count(*) FILTER (WHERE NOT active) FROM pg_replication_slots WHERE starts_with(slot_name, "
+            "%s)"
+        )
+        ((inactive_count,),) = self._source.sessions.query(self._source_writer, inactive_query, self.name)
+        if not inactive_count:
+            return ""
+        errors_query = "SELECT sum(apply_error_count) FROM pg_stat_subscription_stats"
+        ((error_count,),) = self._target.sessions.query(self._target_writer, errors_query)
+        reason = (
+            "a replicated change conflicts with its data: see its server log"
+            if error_count
+            else "no worker runs"
+        )
+        return f"in {inactive_count} databases the green cluster does not follow the blue one ({reason})"
+
+    def clone_lsn(self) -> int:
+        """Return the source's LSN up to which the target, a newly opened clone, has everything."""
+        pg_wal = self._target.layout.data_dir(self._target_writer) / "pg_wal"
+        histories = sorted(pg_wal.glob("*.history"))
+        if not histories:
+            raise ClusterError(
+                "The clone has no timeline history, so its position in the source's WAL is unknown."
+            )
+        return max(read_timeline_ends(histories[-1]).values())
+
+    def drop_target_grant_warnings(self) -> None:
+        """Remove the warnings about privileges from the clone, because only its source needs them."""
+        for database in _list_databases(self._target, self._target_writer):
+            with _connect(self._target, self._target_writer, database) as connection:
+                drop_grant_warnings(connection)
+
+    def subscribe(self, start_lsn: int) -> None:
+        """Make the target replicate from an LSN of the source on."""
+        start = f"{start_lsn >> 32:X}/{start_lsn & 0xFFFFFFFF:X}"
+        for database, oid in _list_databases(self._source, self._source_writer).items():
+            with _connect(self._target, self._target_writer, database) as connection:
+                if not (rows := connection.execute(_SUBSCRIPTION_SQL.encode(), (self.name,)).fetchall()):
+                    connection.execute(
+                        sql.SQL(
+                            "CREATE SUBSCRIPTION {} CONNECTION {} PUBLICATION {} WITH (enabled = false, "
+                            "create_slot = false, copy_data = false, synchronous_commit = 'on', slot_name = {})"
+                        ).format(
+                            sql.Identifier(self.name),
+                            sql.Literal(self._source_conninfo(database)),
+                            sql.Identifier(self.name),
+                            sql.Literal(self.slot_name(oid)),
+                        )
+                    )
+                    rows = connection.execute(_SUBSCRIPTION_SQL.encode(), (self.name,)).fetchall()
+                ((subscription, enabled, _),) = rows
+                if not enabled:
+                    origin = f"pg_{subscription}"
+                    connection.execute(
+                        "SELECT pg_replication_origin_advance(%s, %s::pg_lsn)", (origin, start)
+                    )
+                    self._alter_subscription(connection, "ENABLE")
+                # The clone has the source's publication, too.
+                connection.execute(sql.SQL("DROP PUBLICATION IF EXISTS {}").format(sql.Identifier(self.name)))
+
+    def repoint_subscriptions(self) -> None:
+        """Point the target's subscriptions at the source's current writer."""
+        for database in _list_databases(self._target, self._target_writer):
+            with _connect(self._target, self._target_writer, database) as connection:
+                cursor, dsn = (
+                    connection.execute(_SUBSCRIPTION_SQL.encode(), (self.name,)),
+                    self._source_conninfo(database),
+                )
+                if any(current_dsn != dsn for _, _, current_dsn in cursor.fetchall()):
+                    self._alter_subscription(connection, "CONNECTION {}", dsn)
+
+    def lag_bytes(self, up_to_lsn: int | None = None) -> int | None:
+        """Return how many bytes of the source's WAL the target hasn't confirmed, up to now or to an LSN.
+
+        Return None if the target isn't replicating.
+        """
+        query = """
+            SELECT active, (coalesce(%s::pg_lsn, pg_current_wal_lsn()) - confirmed_flush_lsn)::bigint
+            FROM pg_replication_slots WHERE slot_name = %s
+        """
+        lsn_text = None if up_to_lsn is None else f"{up_to_lsn >> 32:X}/{up_to_lsn & 0xFFFFFFFF:X}"
+        max_lag = 0
+        for oid in _list_databases(self._source, self._source_writer).values():
+            rows = self._source.sessions.query(self._source_writer, query, lsn_text, self.slot_name(oid))
+            if not rows or not rows[0][0]:
+                return None
+            max_lag = max(max_lag, int(rows[0][1]))
+        return max_lag
+
+    def copy_sequences(self) -> None:
+        for database in _list_databases(self._source, self._source_writer):
+            with _connect(self._source, self._source_writer, database) as connection:
+                values = connection.execute(_SEQUENCES_SQL.encode()).fetchall()
+            with (
+                _connect(self._target, self._target_writer, database) as connection,
+                connection.transaction(),
+            ):
+                for schema, name, value in values:
+                    sequence = sql.Identifier(schema, name).as_string(connection)
+                    connection.execute("SELECT setval(%s::regclass, %s)", (sequence, value))
+
+    def unsubscribe(self) -> None:
+        for database in _list_databases(self._target, self._target_writer):
+            with _connect(self._target, self._target_writer, database) as connection:
+                if connection.execute(_SUBSCRIPTION_SQL.encode(), (self.name,)).fetchall():
+                    self._alter_subscription(connection, "DISABLE")
+                    self._alter_subscription(connection, "SET (slot_name = NONE)")
+                    connection.execute(sql.SQL("DROP SUBSCRIPTION {}").format(sql.Identifier(self.name)))
+
+    def unpublish(self) -> None:
+        for database, oid in _list_databases(self._source, self._source_writer).items():
+            with _connect(self._source, self._source_writer, database) as connection:
+                connection.execute(sql.SQL("DROP PUBLICATION IF EXISTS {}").format(sql.Identifier(self.name)))
+                drop_grant_warnings(connection)
+                connection.execute(
+                    "SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots "
+                    "WHERE slot_name = %s AND active",
+                    (self.slot_name(oid),),
+                )
+                connection.execute(
+                    "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = %s",
+                    (self.slot_name(oid),),
+                )
+
+    def _source_conninfo(self, database: str) -> str:
+        """Return the target's connection string to the source. A password file hides the password from SQL."""
+        host, port = self._source.require_running(self._source_writer).peer_address
+        return format_conninfo(
+            host=host,
+            port=port,
+            user=ADMIN_USER,
+            dbname=database,
+            passfile=self._target.layout.passfile,
+            sslmode="disable",
+            gssencmode="disable",
+            connect_timeout=3,
+        )
+
+    def _alter_subscription(self, connection: AdminConnection, change: str, *values: str) -> None:
+        literals = [sql.Literal(value) for value in values]
+        clause = sql.SQL(change).format(*literals) if literals else sql.SQL(change)
+        connection.execute(sql.SQL("ALTER SUBSCRIPTION {} ").format(sql.Identifier(self.name)) + clause)
+
+
+def set_read_only(servers: PostgreSqlServers, writer: str, read_only: bool) -> None:
+    """Make transactions read-only by default, or undo that. It doesn't affect the administrator."""
+    change = "SET default_transaction_read_only = on" if read_only else "RESET default_transaction_read_only"
+    servers.sessions.query(writer, f"ALTER ROLE ALL {change}")
+
+
+def get_connection_limits(servers: PostgreSqlServers, writer: str) -> dict[str, int]:
+    query = "SELECT datname, datconnlimit FROM pg_database WHERE datallowconn AND datconnlimit <> -2"
+    return {
+        str(name): int(limit) for name, limit in servers.sessions.query(writer, query) if name != "rdsadmin"
+    }
+
+
+def set_connection_limits(servers: PostgreSqlServers, writer: str, limits: Mapping[str, int]) -> None:
+    """Set the maximum number of connections by database. With 0, only the administrator can connect."""
+    with _connect(servers, writer, "postgres") as connection:
+        for database, limit in limits.items():
+            connection.execute(
+                sql.SQL("ALTER DATABASE {} CONNECTION LIMIT {}").format(
+                    sql.Identifier(database), sql.Literal(limit)
+                )
+            )
+
+
+def terminate_client_sessions(servers: PostgreSqlServers, writer: str) -> int:
+    """Terminate all sessions except the lab's, and return their number."""
+    query = """
+        SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+        WHERE backend_type = 'client backend' AND usename NOT IN ('rdsadmin', 'rdsrepladmin')
+    """
+    return len(servers.sessions.query(writer, query))
+
+
+def oldest_write_transaction_age(servers: PostgreSqlServers, writer: str) -> float:
+    """Return the age in seconds of the oldest open transaction that has written anything."""
+    query = """
+        SELECT coalesce(max(extract(epoch FROM now() - xact_start)), 0)::float FROM pg_stat_activity
+        WHERE backend_type = 'client backend' AND backend_xid IS NOT NULL
+    """
+    ((seconds,),) = servers.sessions.query(writer, query)
+    return float(seconds)
+
+
+def current_wal_lsn(servers: PostgreSqlServers, writer: str) -> int:
+    """Return the LSN at which the writer's WAL ends."""
+    ((lsn,),) = servers.sessions.query(
+        writer, f"SELECT (({servers.end_of_wal_query()})::pg_lsn - '0/0')::bigint"
+    )
+    return int(lsn)
+
+
+def _list_databases(servers: PostgreSqlServers, writer: str) -> dict[str, int]:
+    """Return the oids of the replicated databases, by name."""
+    return {str(name): int(oid) for name, oid in servers.sessions.query(writer, _DATABASES_SQL)}
+
+
+@contextmanager
+def _connect(servers: PostgreSqlServers, writer: str, database: str) -> Iterator[AdminConnection]:
+    """Yield an administrator's connection to a database. Turn PostgreSQL's errors into ClusterError."""
+    try:
+        with servers.sessions.open(writer, dbname=database) as connection:
+            yield connection
+    except psycopg.Error as error:
+        raise ClusterError(f"{first_error_line(error)} (database {database})") from error
+
+
+def install_grant_warnings(connection: AdminConnection) -> None:
+    """Install an event trigger that warns that GRANT and REVOKE are not replicated. Idempotent."""
+    drop_grant_warnings(connection)
+    for text in (_WARNING_FUNCTION_SQL, _WARNING_TRIGGER_SQL):
+        connection.execute(sql.SQL(text).format(sql.Identifier(_WARNING_TRIGGER_NAME)))
+
+
+def drop_grant_warnings(connection: AdminConnection) -> None:
+    """Remove that event trigger from a database of the source or of its clone."""
+    connection.execute(
+        sql.SQL("DROP EVENT TRIGGER IF EXISTS {}").format(sql.Identifier(_WARNING_TRIGGER_NAME))
+    )
+    connection.execute(
+        sql.SQL("DROP FUNCTION IF EXISTS pg_catalog.{}()").format(sql.Identifier(_WARNING_TRIGGER_NAME))
+    )

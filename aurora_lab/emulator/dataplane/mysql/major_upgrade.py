@@ -1,0 +1,122 @@
+"""Major version upgrades, in which a server of the new version converts a copy of the volume.
+
+The volume itself is only read. So the old writer can start again until `create_upgraded_copy` renames the copy to
+`volume/upgraded`. From then on, `activate_upgraded_copy` always completes the upgrade.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+from aurora_lab.emulator.dataplane.mysql.backup import MySqlBackup, remove_binlog_and_uuid
+from aurora_lab.emulator.dataplane.mysql.server_options import build_server_options
+from aurora_lab.emulator.dataplane.mysql.servers import MySqlServers
+from aurora_lab.emulator.dataplane.upgrading import UpgradeError
+from aurora_lab.emulator.runtime.base import ServerSpec, ServerStartError
+from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime, find_mysql_servers
+from aurora_lab.emulator.runtime.ports import find_free_port
+
+STOP_SECONDS = 600.0
+_AUTO_INCREMENT_FLOATS_QUERY = """
+    SELECT table_schema, table_name, column_name FROM information_schema.columns
+    WHERE data_type IN ('float', 'double') AND extra LIKE '%auto_increment%'
+"""
+_PARTITION_KEY_PREFIXES_QUERY = """
+    SELECT DISTINCT s.table_schema, s.table_name, s.column_name, CONCAT_WS(',',
+        IF(p.partition_method LIKE '%KEY', COALESCE(p.partition_expression, ''), NULL),
+        IF(p.subpartition_method LIKE '%KEY', COALESCE(p.subpartition_expression, ''), NULL))
+    FROM information_schema.statistics s JOIN information_schema.partitions p USING (table_schema, table_name)
+    WHERE s.sub_part IS NOT NULL AND s.non_unique = 0
+      AND (p.partition_method LIKE '%KEY' OR p.subpartition_method LIKE '%KEY')
+"""
+"""Lists prefix columns in unique keys of tables that are partitioned by KEY, with the partition key's columns. An
+empty partition key includes all columns.
+"""
+
+
+def run_upgrade_prechecks(servers: MySqlServers, writer: str) -> Iterator[str]:
+    """Run AWS's prechecks on the running writer, and yield a message with a remedy for each problem.
+
+    UG `AuroraMySQL.upgrade-prechecks-v3-to-v84.descriptions`, `AuroraMySQL.Upgrading.Troubleshooting`. Raises
+    NotReachableError, ClusterError.
+    """
+    rows = servers.sessions.query
+    if rows(writer, "XA RECOVER"):
+        yield "there are prepared XA transactions (see XA RECOVER): commit them or roll them back"
+    for column in rows(writer, _AUTO_INCREMENT_FLOATS_QUERY):
+        yield f"{'.'.join(column)} is a FLOAT or DOUBLE with AUTO_INCREMENT: give it an integer type"
+    for schema, table, column, key in rows(writer, _PARTITION_KEY_PREFIXES_QUERY):
+        if not key or column in re.split(r"`?,`?", key.strip("`")):
+            yield (
+                f"{schema}.{table} is partitioned by a KEY with {column}, of which an index has only a prefix: "
+                "index the whole column, or partition by others"
+            )
+
+
+def prepare_upgrade_folder(servers: MySqlServers) -> Path:
+    """Clean up after earlier attempts, and return a new, empty folder for the copy."""
+    layout = servers.layout
+    for stale in layout.stale_files(layout.upgraded):
+        for server in find_mysql_servers(stale):
+            server.kill()
+        servers.remove_stale_files(stale)
+    data = layout.temp_path(layout.upgraded) / "data"
+    servers.runtime.make_folder(data.parent)
+    servers.runtime.make_folder(data)
+    return data
+
+
+def create_upgraded_copy(servers: MySqlServers, runtime: MySqlRuntime, data: Path, log_file: Path) -> None:
+    """Copy the volume to `data` from `prepare_upgrade_folder`, and convert it with a server of `runtime`.
+
+    The writer must be stopped. The server's log is saved to `log_file`. If this raises UpgradeError, ToolError or
+    OSError, nothing has changed.
+    """
+    layout = servers.layout
+    settings = build_server_options(
+        {},
+        identifier="upgrade",
+        version=runtime.aurora_version,
+        reader=True,  # keeps scheduled events from running
+        name="upgrade",
+        tls=(layout.certificate, layout.key),
+        data=layout.seed,
+    )
+    spec = ServerSpec("upgrade", layout.folder, data, find_free_port(), settings)
+    try:
+        data.rmdir()
+        runtime.copy_tree(layout.seed, data)
+        remove_binlog_and_uuid(data)
+        runtime.start(spec).stop(seconds=STOP_SECONDS)
+        runtime.flush(data)
+        data.rename(layout.upgraded)
+    except ServerStartError as error:
+        raise UpgradeError(
+            f"the new version could not convert its data: {str(error).rpartition('says: ')[2]}"
+        ) from error
+    finally:
+        runtime.kill_server(spec)
+        if spec.log_file.exists():
+            runtime.write(log_file, spec.log_file.read_text(encoding="utf-8", errors="replace"))
+        runtime.remove_tree(data.parent)
+
+
+def activate_upgraded_copy(servers: MySqlServers, backup: MySqlBackup) -> None:
+    """Replace the volume with the upgraded copy, if there is one. Restartable. Raises ToolError, OSError.
+
+    The readers and the backup have data of the old version, so they are recreated.
+    """
+    layout = servers.layout
+    if not layout.upgraded.is_dir():
+        return
+    with backup.resetting():
+        for name in layout.instance_names():
+            servers.kill(name)
+            servers.remove_data_dir(layout.data_dir(name))
+        servers.kill_volume_server()
+        servers.remove_data_dir(layout.seed)
+        (layout.volume / "log.json").unlink(missing_ok=True)
+        backup.start_from_data(layout.upgraded)
+        layout.upgraded.rename(layout.seed)

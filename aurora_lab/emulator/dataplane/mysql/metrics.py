@@ -1,0 +1,90 @@
+"""Measures MySQL servers and their volume.
+
+A server's replication position is the number of transactions that it has executed.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from time import time
+
+from aurora_lab.emulator.dataplane.health_check import HEALTH_CHECK_TIMEOUT_SECONDS, LagTracker
+from aurora_lab.emulator.dataplane.mysql.readers import diagnose_replication
+from aurora_lab.emulator.dataplane.mysql.servers import MySqlServers
+from aurora_lab.emulator.dataplane.plane import VolumeMonitor
+from aurora_lab.emulator.dataplane.types import Measurement
+
+_INTERNAL_USERS = ("rdsadmin", "rdsrepladmin", "event_scheduler", "system user")
+_COUNTERS = ("Innodb_buffer_pool_reads", "Innodb_log_writes", "Innodb_os_log_written")
+
+
+def measure_instance(servers: MySqlServers, lag: LagTracker, name: str, brief: bool) -> Measurement:
+    """Raises NotReachableError if the server doesn't respond."""
+    server, rows = servers.require_running(name), servers.sessions.query
+    sampled_at = time()
+    ((is_reader, executed),) = rows(
+        name, "SELECT @@global.super_read_only, @@global.gtid_executed", seconds=HEALTH_CHECK_TIMEOUT_SECONDS
+    )
+    position = gtid_position(executed)
+    if not is_reader:
+        if lag.last_sample is not None and position < lag.last_sample.lsn:
+            lag.reset()  # the binlog was reset, so no reader will reach the earlier positions
+        lag.record_writer_lsn(position, executed, sampled_at)
+    lag_ms = lag.lag_ms(position) if is_reader else None
+    problem = diagnose_replication(servers, name, lag_ms or 0.0) if is_reader else ""
+    if brief:
+        return Measurement(bool(is_reader), position, lag_ms, 0, 0, stuck=problem)
+    memory, cpu = server.memory_bytes(), server.cpu_seconds()
+    ((connections,),) = rows(
+        name,
+        "SELECT COUNT(*) FROM information_schema.processlist WHERE user NOT IN (%s, %s, %s, %s)",
+        *_INTERNAL_USERS,
+        seconds=HEALTH_CHECK_TIMEOUT_SECONDS,
+    )
+    counters: dict[str, str] = dict(
+        rows(
+            name,
+            "SHOW GLOBAL STATUS WHERE Variable_name IN (%s, %s, %s)",
+            *_COUNTERS,
+            seconds=HEALTH_CHECK_TIMEOUT_SECONDS,
+        )
+    )
+    pages, writes, bytes_written = (int(counters.get(counter, 0)) for counter in _COUNTERS)
+    return Measurement(
+        bool(is_reader), position, lag_ms, connections, memory, cpu, pages, writes, bytes_written, problem
+    )
+
+
+def gtid_position(gtid_set: str) -> int:
+    """Sum the highest transaction numbers in a GTID set, such as `uuid:1-9,uuid:1-2`.
+
+    On a reader that was reset, the intervals don't start at 1.
+    """
+    count = 0
+    for entry in gtid_set.replace("\n", "").split(","):
+        newest = 0
+        for interval in entry.split(":")[1:]:
+            if interval[0].isdecimal():
+                newest = int(interval.rpartition("-")[2])
+            else:  # a tag, whose transactions are numbered separately
+                count, newest = count + newest, 0
+        count += newest
+    return count
+
+
+class MySqlVolumeMonitor(VolumeMonitor):
+    """Measures the size of an Aurora MySQL cluster's volume."""
+
+    def __init__(self, servers: MySqlServers) -> None:
+        super().__init__()
+        self._servers = servers
+
+    def measure_size(self) -> None:
+        used = 0
+        for file in self._servers.layout.seed.rglob("*.ibd"):
+            with suppress(OSError):  # the table is being dropped
+                used += file.stat().st_blocks * 512
+        self._used_bytes = used
+
+    def status(self, with_memory: bool = True) -> None:
+        """Return None, because a MySQL volume has no storage nodes."""

@@ -1,0 +1,49 @@
+"""Installs `system.sql` into the `mysql` schema of a template or a volume (FACTS 12.20)."""
+
+from __future__ import annotations
+
+from hashlib import sha256
+from importlib.resources import files
+
+from pymysql.cursors import Cursor
+
+from aurora_lab.emulator.runtime.mysql.versions import parse_version
+
+PRIVILEGES_80 = "SET_USER_ID"
+PRIVILEGES_84 = (
+    "SET_ANY_DEFINER, ALLOW_NONEXISTENT_DEFINER, OPTIMIZE_LOCAL_TABLE, "
+    "FLUSH_OPTIMIZER_COSTS, FLUSH_PRIVILEGES, FLUSH_STATUS, FLUSH_TABLES, FLUSH_USER_RESOURCES"
+)
+_INSTALLED_DIGEST_QUERY = """
+    SELECT table_comment FROM information_schema.tables
+    WHERE table_schema = 'mysql' AND table_name = 'rds_configuration'
+"""
+
+
+def load_script(mysql_version: str) -> str:
+    """Return `system.sql` with the privileges of a MySQL version filled in."""
+    text = files("aurora_lab.emulator.dataplane.mysql").joinpath("system.sql").read_text(encoding="utf-8")
+    return text.replace(
+        "{rights_of_the_version}", PRIVILEGES_84 if parse_version(mysql_version) >= (8, 4) else PRIVILEGES_80
+    )
+
+
+def script_digest(mysql_version: str) -> str:
+    """Return the digest that marks the script as installed. It is stored in the data, so snapshots and restores keep
+    it.
+    """
+    return sha256(load_script(mysql_version).encode()).hexdigest()[:12]
+
+
+def is_schema_current(cursor: Cursor, mysql_version: str) -> bool:
+    cursor.execute(_INSTALLED_DIGEST_QUERY)
+    return cursor.fetchone() == (script_digest(mysql_version),)
+
+
+def install_schema(cursor: Cursor, mysql_version: str) -> None:
+    """Run the script with an administrator's cursor. Idempotent. Raises pymysql.Error."""
+    # Routines store the settings that they were created with, which must not depend on the cluster's parameters.
+    cursor.execute("SET sql_mode = 'STRICT_ALL_TABLES', autocommit = 1")
+    for statement in load_script(mysql_version).split(";\n\n"):
+        cursor.execute(statement)
+    cursor.execute("ALTER TABLE mysql.rds_configuration COMMENT = %s", (script_digest(mysql_version),))

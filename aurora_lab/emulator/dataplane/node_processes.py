@@ -1,0 +1,64 @@
+"""Finds and kills the storage nodes' processes, even if an earlier region process started them.
+
+A region may be killed after it has recorded a fault, but before it has caused it. So a process that wasn't
+started here is first brought to its recorded state: running, frozen or killed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from concurrent.futures import ThreadPoolExecutor
+
+from aurora_lab.emulator.dataplane.node_records import NodeRecords
+from aurora_lab.emulator.runtime.base import BackgroundTool, Runtime
+
+FREEZING_FAULTS = frozenset({"pause", "cut"})
+"""Faults that freeze a node's process."""
+
+
+class NodeProcesses:
+    """The running pg_receivewal processes, by node. Thread-safe."""
+
+    def __init__(self, runtime: Runtime, records: NodeRecords) -> None:
+        self._runtime = runtime
+        self._records = records
+        self._by_node: dict[str, BackgroundTool] = {}
+
+    def register(self, node: str, program: BackgroundTool) -> None:
+        self._by_node[node] = program
+
+    def find_running(self, nodes: Iterable[str]) -> dict[str, BackgroundTool]:
+        nodes = list(nodes)
+        for node in nodes:
+            # This also runs without a lock, so another thread may remove the entry.
+            if (program := self._by_node.get(node)) is not None and not program.is_running():
+                self._by_node.pop(node, None)
+        if any(node not in self._by_node for node in nodes):
+            for folder, discovered in self._runtime.find_background_tools(self._records.folder).items():
+                if folder.name not in self._by_node and self._adopt(folder.name, discovered):
+                    self._by_node.setdefault(folder.name, discovered)
+        return {node: program for node in nodes if (program := self._by_node.get(node)) is not None}
+
+    def kill(self, nodes: Iterable[str]) -> None:
+        nodes = list(nodes)
+        programs = list(self.find_running(nodes).values())
+        if programs:
+            with ThreadPoolExecutor(len(programs)) as threads:
+                list(threads.map(lambda program: program.kill(), programs))
+        for node in nodes:
+            self._by_node.pop(node, None)
+
+    def clear(self) -> None:
+        """Forget all processes, after they were killed elsewhere."""
+        self._by_node.clear()
+
+    def _adopt(self, node: str, program: BackgroundTool) -> bool:
+        """Bring a discovered process to its node's recorded state. Return whether it is still alive."""
+        fault = self._records.faults().get(node)
+        if fault is None:
+            program.thaw()
+        elif fault in FREEZING_FAULTS:
+            program.freeze()
+        else:
+            program.kill()
+        return fault is None or fault in FREEZING_FAULTS

@@ -1,0 +1,85 @@
+"""The quorum commit: a commit waits for four of six storage nodes, and recovery needs three of them.
+
+Also has the status of the nodes, with the LSNs that the Aurora papers define: SCL, PGCL, VCL and VDL.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from aurora_lab.emulator.dataplane.types import ClusterError
+from aurora_lab.models import quorum
+from aurora_lab.models.quorum import AURORA
+
+NODE_NAMES = ("a1", "a2", "b1", "b2", "c1", "c2")
+"""Two storage nodes in each of three AZs; the letter names the AZ."""
+WRITE_QUORUM, READ_QUORUM = AURORA.write, AURORA.read
+QUORUM_COMMIT_STANDBYS = f"ANY {WRITE_QUORUM} ({', '.join(NODE_NAMES)})"
+"""`synchronous_standby_names` of every instance. A commit waits until a write quorum has flushed it."""
+
+FAULT_STATES = {"kill": "killed", "pause": "paused", "cut": "cut", "destroy": "destroyed"}
+"""The faults of a storage node, and the state that each causes."""
+
+
+class NoReadQuorumError(ClusterError):
+    """Too few storage nodes answer to know which commits were acknowledged, so the volume can't be opened."""
+
+    def __init__(self, answering: int) -> None:
+        super().__init__(
+            f"The cluster volume has no read quorum: {answering} of {len(NODE_NAMES)} storage nodes answer, and "
+            f"{READ_QUORUM} are needed to know what was acknowledged. If an AZ is out, bring it back "
+            "(`aurora-lab fault az NAME --undo`), otherwise the nodes (`aurora-lab fault storage-node NAME --undo`); "
+            "then the cluster opens by itself."
+        )
+        self.answering = answering
+
+
+@dataclass(frozen=True, slots=True)
+class NodeStatus:
+    name: str
+    zone: str
+    """The letter of its AZ."""
+    state: str
+    """`in-sync`, `catching-up`, `idle` (no writer), `starting`; or its fault: `killed`, `paused`, `cut`,
+    `destroyed`."""
+    scl: int
+    """The segment complete LSN: where its copy of the WAL ends."""
+    memory: int
+    """Bytes of memory that its process uses (proportional set size)."""
+
+
+@dataclass(frozen=True, slots=True)
+class VolumeStatus:
+    """The storage nodes' current status, and the volume's LSNs."""
+
+    epoch: int
+    """How often a writer has opened the volume (FACTS 2.42)."""
+    nodes: tuple[NodeStatus, ...]
+    pgcl: int
+    vcl: int
+    vdl: int
+
+    @property
+    def in_sync_count(self) -> int:
+        """The number of storage nodes that can acknowledge commits."""
+        return sum(node.state == "in-sync" for node in self.nodes)
+
+    @property
+    def has_write_quorum(self) -> bool:
+        """Whether commits can be acknowledged."""
+        return AURORA.can_write(self.in_sync_count)
+
+    @property
+    def has_read_quorum(self) -> bool:
+        """Whether the volume can be opened again if its writer fails now."""
+        return AURORA.can_read(sum(node.state not in FAULT_STATES.values() for node in self.nodes))
+
+
+def compute_volume_lsns(scls: Iterable[int], record_ends: Iterable[int]) -> tuple[int, int, int]:
+    """Return PGCL, VCL and VDL, from the storage nodes' SCLs and known ends of WAL records.
+
+    The volume is one protection group, so its VCL is the PGCL.
+    """
+    complete_lsn = quorum.pgcl(scls)
+    return complete_lsn, complete_lsn, quorum.vdl(record_ends, complete_lsn)

@@ -1,0 +1,157 @@
+"""Prechecks for a major version upgrade, run against the writer while it is still open (FACTS 16.7).
+
+`pg_upgrade` would find the same problems, but only after the writer has stopped.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+import shutil
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from aurora_lab.emulator.dataplane.cluster_servers import ClusterServers
+from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
+from aurora_lab.emulator.dataplane.template import parse_major_version
+from aurora_lab.emulator.dataplane.wal_archive import file_size
+from aurora_lab.emulator.runtime import postgis, rdsutils
+from aurora_lab.emulator.runtime.base import Runtime
+
+log = logging.getLogger(__name__)
+
+_DATABASES_SQL = "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY datname"
+_CLUSTER_CHECKS: Final = (
+    (
+        "SELECT gid FROM pg_prepared_xacts ORDER BY gid",
+        "there are open prepared transactions ({names}): commit them or roll them back",
+    ),
+    (
+        "SELECT datname FROM pg_database WHERE datconnlimit = -2 ORDER BY datname",
+        "there are invalid databases ({names}), whose removal was cut short: drop them",
+    ),
+    (
+        "SELECT datname FROM pg_database WHERE NOT datallowconn AND datname <> 'template0' ORDER BY datname",
+        "there are databases that allow no connections ({names}): allow them",
+    ),
+)
+"""Queries for objects that block an upgrade, each with a message that says what to do."""
+_DATABASE_CHECKS: Final = (
+    (
+        """
+        SELECT format('%s.%s', a.attrelid::regclass, a.attname)
+        FROM pg_attribute a JOIN pg_class c ON c.oid = a.attrelid
+        WHERE c.relkind IN ('r', 'm', 'i') AND NOT a.attisdropped
+          AND c.relnamespace NOT IN ('pg_catalog'::regnamespace, 'information_schema'::regnamespace)
+          AND a.atttypid::regtype::text IN ('regcollation', 'regconfig', 'regdictionary', 'regnamespace', 'regoper',
+                                            'regoperator', 'regproc', 'regprocedure')
+        ORDER BY 1
+        """,
+        "columns have a reg* type, whose values are other ones in the new version ({names} in the database "
+        "{database}): change them to text",
+    ),
+    (
+        """
+        SELECT evtname FROM pg_event_trigger t JOIN pg_roles r ON r.oid = t.evtowner
+        WHERE NOT r.rolsuper ORDER BY evtname
+        """,
+        "there are event triggers ({names} in the database {database}): drop them, and create them again afterwards",
+    ),
+)
+_ICU_USAGE_SQL = """
+    SELECT format('%s.%s', a.attrelid::regclass, a.attname)
+    FROM pg_attribute a JOIN pg_class c ON c.oid = a.attrelid JOIN pg_collation l ON l.oid = a.attcollation
+    WHERE c.relkind IN ('r', 'p', 'm', 'i', 'I') AND NOT a.attisdropped AND l.collprovider = 'i'
+    UNION ALL
+    SELECT 'the database itself' FROM pg_database WHERE datname = current_database() AND datlocprovider = 'i'
+    ORDER BY 1
+"""
+_EXTENSIONS_SQL: Final = """
+    SELECT current_database(), extname, pg_get_userbyid(extowner) FROM pg_extension WHERE extname <> 'plpgsql'
+"""
+_LOGICAL_SLOTS_SQL = (
+    "SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'logical' AND NOT temporary ORDER BY 1"
+)
+
+
+class Extension(NamedTuple):
+    database: str
+    name: str
+    owner: str
+
+
+def find_upgrade_blockers(servers: PostgreSqlServers, writer: str) -> list[str]:
+    """Return a message, with advice, for each problem that blocks the upgrade. Raise NotReachableError."""
+    problems = []
+    for query, message in _CLUSTER_CHECKS:
+        if rows := servers.sessions.query(writer, query):
+            problems.append(message.format(names=_format_names(rows)))
+    for (database,) in servers.sessions.query(writer, _DATABASES_SQL):
+        with servers.sessions.open(writer, dbname=str(database)) as connection:
+            for query, message in _DATABASE_CHECKS:
+                if rows := connection.execute(query.encode()).fetchall():
+                    problems.append(message.format(names=_format_names(rows), database=database))
+    return problems
+
+
+def find_icu_usage(servers: PostgreSqlServers, writer: str) -> list[str]:
+    """Return a message for each database that uses ICU collations, which a server without ICU can't read.
+
+    Raise NotReachableError.
+    """
+    problems = []
+    for (database,) in servers.sessions.query(writer, _DATABASES_SQL):
+        with servers.sessions.open(writer, dbname=str(database)) as connection:
+            if rows := connection.execute(_ICU_USAGE_SQL.encode()).fetchall():
+                problems.append(
+                    f"ICU's collations are used ({_format_names(rows)} in the database {database})"
+                )
+    return problems
+
+
+def list_extensions(servers: PostgreSqlServers, writer: str) -> list[Extension]:
+    """Return the extensions that are installed in the databases. Raise NotReachableError."""
+    extensions = []
+    for (database,) in servers.sessions.query(writer, _DATABASES_SQL):
+        with servers.sessions.open(writer, dbname=str(database)) as connection:
+            extensions += [Extension(*map(str, row)) for row in connection.execute(_EXTENSIONS_SQL)]
+    return extensions
+
+
+def uses_lab_postgis(servers: PostgreSqlServers, extensions: Sequence[Extension]) -> bool:
+    """Return whether the lab's PostGIS is installed. A PostgreSQL without `rdsutils` may bring its own."""
+    has_rdsutils = rdsutils.NAME in servers.template.metadata().preload
+    return has_rdsutils and any(extension.name in postgis.EXTENSIONS for extension in extensions)
+
+
+def try_fetch_postgis(servers: PostgreSqlServers, runtime: Runtime) -> list[str]:
+    """Fetch PostGIS for both versions, which `pg_upgrade` can't do on demand. Return any error messages."""
+    if runtime.name != "embedded":
+        return ["a database has PostGIS, which the lab doesn't have for servers that run in containers"]
+    try:
+        for version_runtime in (servers.runtime, runtime):
+            postgis.ensure_postgis(parse_major_version(version_runtime.version()))
+    except postgis.PostgisUnavailableError as error:
+        log.warning("%s: %s", error, error.detail)
+        return [str(error)]
+    return []
+
+
+def check_disk_space(servers: ClusterServers, folder: Path) -> list[str]:
+    """Return an error message if two copies of a data directory, one for the backup, don't fit on the disk."""
+    sizes = (file_size(Path(parent, name)) for parent, _, names in os.walk(folder) for name in names)
+    needed, free = 2 * sum(sizes), shutil.disk_usage(servers.layout.folder).free
+    if needed < free:
+        return []
+    return [f"it needs {needed / (1 << 30):.1f} GB of disk, and {free / (1 << 30):.1f} GB are free"]
+
+
+def list_logical_slots(servers: PostgreSqlServers, writer: str) -> list[str]:
+    """Return the subscribers' replication slots, which an upgrade keeps. Raise NotReachableError."""
+    return [str(name) for (name,) in servers.sessions.query(writer, _LOGICAL_SLOTS_SQL)]
+
+
+def _format_names(rows: list[tuple[object, ...]]) -> str:
+    names = [str(name) for (name,) in rows]
+    return ", ".join([*names[:5], *(["…"] if len(names) > 5 else [])])
