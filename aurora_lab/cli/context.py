@@ -17,10 +17,10 @@ from aurora_lab.cli.typed import say
 from aurora_lab.course.places import CourseError
 from aurora_lab.course.surroundings import tools_folder
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.client.client import Age, RegionError
-from aurora_lab.emulator.client.environment import enter
-from aurora_lab.emulator.client.launchers import lead_aws_cli
-from aurora_lab.emulator.client.sweeping import sweep
+from aurora_lab.emulator.client.cleanup import clean_up_orphans
+from aurora_lab.emulator.client.client import RegionError, ReleaseAge
+from aurora_lab.emulator.client.environment import activation_change
+from aurora_lab.emulator.client.launchers import configure_shell_clients
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo, default_home
 from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
 from aurora_lab.emulator.controlplane.store import StateError
@@ -68,35 +68,37 @@ def start(
     A running region keeps its runtime, but gets the new `scale`. If an earlier release started it, its process is
     replaced. `launcher` starts a new process.
     """
-    sweep()
+    clean_up_orphans()
     if not home.folder.is_dir():
         require_home(home.folder)
-    if (region := client.find(home)) is None:
+    if (region := client.inspect_running_region(home)) is None:
         require_home(home.folder)
         # With clusters, it starts even on a full disk: how else could they be deleted?
         if not home.state.exists():
             require_room(home.data)
         pace = DEFAULT_SCALE if scale is None else scale
-        return _showing(lambda progress: client.start(home, runtime, pace, progress, launcher=launcher))
+        return _showing(
+            lambda progress: client.start_region(home, runtime, pace, progress, launcher=launcher)
+        )
     found = region.info
-    if region.age is Age.EARLIER:
-        click.echo(region.sentence, err=True)
-        found = _showing(lambda progress: client.replace(home, progress))
+    if region.age is ReleaseAge.EARLIER:
+        click.echo(region.upgrade_message, err=True)
+        found = _showing(lambda progress: client.upgrade_region(home, progress))
     else:
         click.echo(f"This region runs already: {home.folder}", err=True)
-    if region.age is Age.LATER:
-        click.echo(client.LATER, err=True)
+    if region.age is ReleaseAge.LATER:
+        click.echo(client.LATER_RELEASE_MESSAGE, err=True)
     if runtime not in ("auto", found.runtime):
         say(
             f"It runs with the {found.runtime} runtime. To change that, run `aurora-lab stop` first.",
             error=True,
         )
     if scale is not None:
-        client.ask(home, "scale", {"scale": scale})
+        client.call_lab_api(home, "scale", {"scale": scale})
     return found
 
 
-def _showing(start: Callable[[client.Progress], RegionInfo]) -> RegionInfo:
+def _showing(start: Callable[[client.ProgressCallback], RegionInfo]) -> RegionInfo:
     """Start a region, and show the progress on a terminal."""
     if not sys.stderr.isatty():
         return start(lambda _step: None)
@@ -106,7 +108,7 @@ def _showing(start: Callable[[client.Progress], RegionInfo]) -> RegionInfo:
 
 def info(home: Home) -> RegionInfo:
     """The running region's addresses. Raises CommandError if none runs."""
-    if not home.folder.is_dir() or (found := client.running(home)) is None:
+    if not home.folder.is_dir() or (found := client.find_running_region(home)) is None:
         raise CommandError(NOT_RUNNING)
     return found
 
@@ -130,10 +132,12 @@ def lead_here(home: Home, found: RegionInfo, audience: Audience = Audience.NOTEB
 
     A Jupyter server takes `Audience.SHELL`, for its terminals: its kernels change the rest themselves.
     """
-    lead_aws_cli(home, found, os.environ)
+    configure_shell_clients(home, found, os.environ)
     replace_environment(
         os.environ,
-        enter(home, found, tools_folder(), os.environ, remember=False, audience=audience).apply(os.environ),
+        activation_change(
+            home, found, tools_folder(), os.environ, save_secrets=False, audience=audience
+        ).apply(os.environ),
     )
 
 

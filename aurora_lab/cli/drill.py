@@ -235,7 +235,7 @@ def _left_out(cluster: ProgramCluster, only: Sequence[str]) -> dict[str, str]:
     """Incidents that would harm somebody's own region, with the reasons."""
     changes = "it would change your cluster for good: name it with --only"
     found = {each.name: changes for each in INCIDENTS if each.stays}
-    if len(client.status(cluster.home)["clusters"]) > 1:
+    if len(client.region_status(cluster.home)["clusters"]) > 1:
         spread = "it would hit the other clusters of your region, too: name it with --only"
         found |= {each.name: spread for each in INCIDENTS if each.spreads}
     return {name: reason for name, reason in found.items() if name not in only}

@@ -14,7 +14,7 @@ from pathlib import Path
 import click
 
 import aurora_lab
-from aurora_lab.emulator.client.environment import SAVED
+from aurora_lab.emulator.client.environment import SAVED_VARIABLE
 
 NAME = "aurora-lab"
 _COMMAND = re.compile(rf"(?<=`){NAME}(?=[ `])|(?<![\w/-]){NAME}(?= env\b)")
@@ -29,7 +29,7 @@ def program(environ: Mapping[str, str], started: str) -> str:
     """
     path = environ.get("PATH", "").split(os.pathsep)
     ours = sysconfig.get_path("scripts")
-    if SAVED not in environ and "UV" in environ and path[:1] == [ours]:
+    if SAVED_VARIABLE not in environ and "UV" in environ and path[:1] == [ours]:
         path = path[1:]  # put there by `uv run`, for its child only
     found = shutil.which(NAME, path=os.pathsep.join(path))
     if found is not None and Path(found).resolve() == (Path(ours) / NAME).resolve():

@@ -18,7 +18,7 @@ from typing import Any
 from aurora_lab.course.places import Entry, find_places, read_catalog
 from aurora_lab.course.progress import LessonRecord
 from aurora_lab.course.shift.record import Night, lately
-from aurora_lab.emulator.client.client import RegionError, stop
+from aurora_lab.emulator.client.client import RegionError, stop_region
 from aurora_lab.emulator.controlplane.home import Home
 
 REGION = "region"
@@ -94,7 +94,7 @@ def end_regions(folder: Path) -> None:
     """
     for name, home in _all_homes(folder).items():
         try:
-            stop(home)
+            stop_region(home)
         except RegionError as error:
             sys.stderr.write(f"The region of {name} goes on: {error}\n")
 

@@ -6,17 +6,22 @@ import os
 import sys
 from collections.abc import MutableMapping
 
-from aurora_lab.emulator.client.environment import Change, for_notebook, is_connected, offline
+from aurora_lab.emulator.client.environment import (
+    EnvironmentChange,
+    is_connected_to_region,
+    notebook_change,
+    offline_change,
+)
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY
 from aurora_lab.emulator.runtime.environment import replace_environment
 
 
 def disconnect_from_account(environ: MutableMapping[str, str]) -> None:
     """From now on, clients reach the lab if `environ` points there already, and otherwise nothing."""
-    apply(for_notebook(environ) if is_connected(environ) else offline(environ), environ)
+    apply(notebook_change(environ) if is_connected_to_region(environ) else offline_change(environ), environ)
 
 
-def apply(change: Change, environ: MutableMapping[str, str]) -> None:
+def apply(change: EnvironmentChange, environ: MutableMapping[str, str]) -> None:
     before = _aws_settings(environ)
     replace_environment(environ, change.apply(environ))
     if environ is os.environ:

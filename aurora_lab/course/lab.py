@@ -89,7 +89,7 @@ class Lab(Errands, MySqlErrands):
         self._namespace = namespace
         self._checker = checker
         self._about: dict[str, dict[str, Any]] = {}
-        self._maps = LiveMaps(lambda: client.look(self._shown))
+        self._maps = LiveMaps(lambda: client.fetch_live_state(self._shown))
         self._shown = home
         """The home with the Region that maps show."""
         self.real_aws = RealAwsCells(run=_run_cell, say=to_stdout)
@@ -187,7 +187,7 @@ class Lab(Errands, MySqlErrands):
         """What a cluster has done, since a moment or since it was made, at AWS's prices; as `aurora-lab bill`."""
         # A kernel that asks for no bill starts sooner.
         from aurora_lab.course.views.bill_picture import cluster_bill  # noqa: PLC0415
-        from aurora_lab.emulator.client.metered import UnknownClusterError  # noqa: PLC0415
+        from aurora_lab.emulator.client.metering import UnknownClusterError  # noqa: PLC0415
         from aurora_lab.models.price_book import PriceBookError, price_book  # noqa: PLC0415
 
         try:
@@ -221,7 +221,7 @@ class Lab(Errands, MySqlErrands):
         if info is not None and not info.token:
             now, stays = client.clock_scale(self._home), ", and only the grader can change it"
         else:
-            now, stays = client.ask(self._home, "scale", {"scale": scale})["scale"], ""
+            now, stays = client.call_lab_api(self._home, "scale", {"scale": scale})["scale"], ""
         times = "" if now == 1 else f"{now:g} times "
         return Card(Mood.NOTE, f"The lab clock runs {times}as fast as AWS's{stays}.")
 

@@ -25,9 +25,14 @@ from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
 from aurora_lab.emulator.client.client import RegionError
-from aurora_lab.emulator.client.metered import CloudWatch, Metered, UnknownClusterError, meter
+from aurora_lab.emulator.client.metering import (
+    CloudWatchMetrics,
+    MeteredUsage,
+    UnknownClusterError,
+    measure_cluster_usage,
+)
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET, TOKEN_HEADER, Home, RegionInfo
-from aurora_lab.emulator.endpoints.names import EndpointKind, dsql_endpoint, parse
+from aurora_lab.emulator.endpoints.names import EndpointKind, dsql_endpoint, parse_host_name
 
 Document = dict[str, Any]
 Row = tuple[Any, ...]
@@ -330,7 +335,7 @@ class RegionView:
 
     def _port(self, host: str) -> int:
         """The port of an endpoint, which a learner may have changed."""
-        named = parse(host)
+        named = parse_host_name(host)
         if named is None or named.region != self.info.region:
             return self.info.port
         if named.kind is EndpointKind.INSTANCE:
@@ -394,11 +399,11 @@ class RegionView:
         """How long an answer of DNS lives here, in real seconds (FACTS 3.16)."""
         return DNS_TTL_SECONDS / float(self._lab("clock")["scale"])
 
-    def metered(self, cluster: str) -> Metered | None:
+    def metered(self, cluster: str) -> MeteredUsage | None:
         """The cluster's billed usage until now; None if there never was a cluster of this name."""
         try:
-            source = CloudWatch(self._client("cloudwatch", LOADING_SECONDS))
-            return meter(self._lab("ledger"), source, cluster)
+            source = CloudWatchMetrics(self._client("cloudwatch", LOADING_SECONDS))
+            return measure_cluster_usage(self._lab("ledger"), source, cluster)
         except UnknownClusterError:
             return None
         except RegionError as error:
@@ -406,9 +411,9 @@ class RegionView:
 
     def metric(self, cluster: str, name: str, since: datetime) -> list[tuple[datetime, float]]:
         """CloudWatch's values of a cluster's metric since a moment, oldest first."""
-        source = CloudWatch(self._client("cloudwatch", LOADING_SECONDS))
+        source = CloudWatchMetrics(self._client("cloudwatch", LOADING_SECONDS))
         try:
-            return list(source.series(name, "DBClusterIdentifier", cluster, since, datetime.now(UTC)))
+            return list(source.fetch_series(name, "DBClusterIdentifier", cluster, since, datetime.now(UTC)))
         except RegionError as error:
             raise RegionGoneError(str(error)) from error
 

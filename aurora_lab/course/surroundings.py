@@ -9,9 +9,9 @@ from pathlib import Path
 
 from aurora_lab.course.kernel_environment import apply, disconnect_from_account
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.client.client import Age
-from aurora_lab.emulator.client.environment import enter
-from aurora_lab.emulator.client.launchers import lead_aws_cli
+from aurora_lab.emulator.client.client import ReleaseAge
+from aurora_lab.emulator.client.environment import activation_change
+from aurora_lab.emulator.client.launchers import configure_shell_clients
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.binaries import client_bin_folder
@@ -34,20 +34,25 @@ def enter_region(home: Home, environ: MutableMapping[str, str]) -> RegionInfo:
     """
     # Before anything can fail or be interrupted: the cells that follow must not find the user's own account.
     disconnect_from_account(environ)
-    found = client.find(home)
+    found = client.inspect_running_region(home)
     if found is None:
-        info = client.start(home, progress=lambda step: say(f"{step} ..."))
-    elif found.age is Age.EARLIER and not found.connections:
-        say(found.sentence)
-        info = client.replace(home)
+        info = client.start_region(home, progress=lambda step: say(f"{step} ..."))
+    elif found.age is ReleaseAge.EARLIER and not found.connections:
+        say(found.upgrade_message)
+        info = client.upgrade_region(home)
     else:
         info = found.info
-        if found.age is Age.EARLIER:
+        if found.age is ReleaseAge.EARLIER:
             say(IN_USE)
     if any(environ.get(name) != value for name, value in home.environment(info).items()):
         # A kernel never changes back, so the learner's own keys aren't kept in it.
-        lead_aws_cli(home, info, environ)
-        apply(enter(home, info, tools_folder(), environ, remember=False, audience=Audience.NOTEBOOK), environ)
+        configure_shell_clients(home, info, environ)
+        apply(
+            activation_change(
+                home, info, tools_folder(), environ, save_secrets=False, audience=Audience.NOTEBOOK
+            ),
+            environ,
+        )
     if environ is os.environ:
         answer_names(home)
     return info

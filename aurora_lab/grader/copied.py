@@ -25,9 +25,9 @@ from typing import NamedTuple
 
 from aurora_lab.course.exercises import Copied, Mistake
 from aurora_lab.course.region_view import RegionGoneError, RegionView, SqlError
-from aurora_lab.emulator.endpoints.names import DOMAIN
+from aurora_lab.emulator.endpoints.names import RDS_DOMAIN
 
-LABEL = re.compile(rf"\b([a-z0-9]+)(?=\.([a-z0-9-]+)\.{re.escape(DOMAIN)})")
+LABEL = re.compile(rf"\b([a-z0-9]+)(?=\.([a-z0-9-]+)\.{re.escape(RDS_DOMAIN)})")
 ID = re.compile(
     r"\b(?:[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|(?=[A-Za-z]*\d)[A-Za-z0-9]{10,}|(?<=-green-)[a-z0-9]{6})\b"
 )

@@ -23,7 +23,7 @@ from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import DEFAULT_REGION
 from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 from aurora_lab.emulator.dataplane.types import ClusterError
-from aurora_lab.emulator.endpoints.certificates import make_spare
+from aurora_lab.emulator.endpoints.certificates import create_shared_ca
 from aurora_lab.emulator.runtime import ownership
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerStartError, ToolError
 from aurora_lab.emulator.runtime.environment import PYTHON_COMMAND, UTF8_LOCALE, isolated_environment
@@ -123,7 +123,7 @@ class ForkedRegion:
 
     def __init__(self, child: Child, stdout: IO[bytes]) -> None:
         self.stdout = stdout
-        self.wait, self.kill, self.let_go = child.wait, child.kill, child.let_go
+        self.wait, self.kill, self.detach = child.wait, child.kill, child.let_go
 
 
 @dataclass(frozen=True, slots=True)
@@ -177,7 +177,7 @@ def _launcher(
             child = Child(server, request(arguments, folder, environment), (writing, errors.fileno()))
         except NoServerError:
             os.close(reading)
-            return client.as_program(arguments, folder, environment, errors)
+            return client.launch_subprocess(arguments, folder, environment, errors)
         finally:
             os.close(writing)
         return ForkedRegion(child, os.fdopen(reading, "rb"))
@@ -231,7 +231,7 @@ def sharing(runtime: str, *modules: str) -> Iterator[Shared]:
         with fork_server(folder / "own", *modules, environment=ownership.owner_environment()) as server:
             templates = make_template(folder / TEMPLATES, runtime)
             if templates is not None:
-                make_spare(templates, DEFAULT_REGION)
+                create_shared_ca(templates, DEFAULT_REGION)
             yield Shared(templates, server)
 
 

@@ -50,6 +50,7 @@ CALM = 20_000
 NEEDED = (
     *(
         "aurora_lab.emulator.controlplane.daemon",
+        "aurora_lab.emulator.controlplane.api.application",
         "aurora_lab.emulator.controlplane.api.server",
         "aurora_lab.emulator.client.client",
     ),
@@ -74,6 +75,15 @@ NEEDED = (
 )
 Request = dict[str, Any]
 
+# Puts this process's memory into huge pages, so that its children fork and end in a third of the time.
+#
+# A fork copies the table of all the parent's pages, and the child releases each page when it ends: 150 MB in pages of
+# 4 KB are 40,000. A child that writes to a huge page still copies only 4 KB of it.
+
+HUGE = 2 << 20
+COLLAPSE = 25
+"""MADV_COLLAPSE, which Linux has since 6.1. Python's mmap can advise on memory of its own only."""
+
 
 class NotSingleError(Exception):
     """A loaded module has started a thread, whose copy in a child would hang forever."""
@@ -84,12 +94,12 @@ def load(more: Sequence[str] = ()) -> None:
     gc.disable()  # nearly all that is made from here on stays
     modules = [importlib.import_module(name) for name in (*NEEDED, *more)]
     from aurora_lab.emulator.controlplane import release  # noqa: PLC0415
-    from aurora_lab.emulator.controlplane.api.codec.select import codec_for  # noqa: PLC0415
-    from aurora_lab.emulator.controlplane.api.models import paginators  # noqa: PLC0415
+    from aurora_lab.emulator.controlplane.api.codec.select import select_codec  # noqa: PLC0415
+    from aurora_lab.emulator.controlplane.api.models import paginator_configs  # noqa: PLC0415
     from aurora_lab.emulator.runtime.binaries import find_binaries  # noqa: PLC0415
 
-    codec_for("rds")
-    paginators("rds")
+    select_codec("rds")
+    paginator_configs("rds")
     release.version()  # of the code loaded now, even if the files change later
     release.code()
     with contextlib.suppress(RuntimeUnavailableError):
@@ -285,16 +295,6 @@ def main() -> int:
         load(sys.argv[2:])
         serve(listener)
     return 0
-
-
-# Puts this process's memory into huge pages, so that its children fork and end in a third of the time.
-#
-# A fork copies the table of all the parent's pages, and the child releases each page when it ends: 150 MB in pages of
-# 4 KB are 40,000. A child that writes to a huge page still copies only 4 KB of it.
-
-HUGE = 2 << 20
-COLLAPSE = 25
-"""MADV_COLLAPSE, which Linux has since 6.1. Python's mmap can advise on memory of its own only."""
 
 
 def use_huge_pages() -> None:

@@ -14,9 +14,9 @@ from aurora_lab.course.places import WORKSPACE
 from aurora_lab.course.surroundings import tools_folder
 from aurora_lab.course.views.live_map import VARIABLE
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.client.environment import enter
-from aurora_lab.emulator.client.launchers import lead_aws_cli
-from aurora_lab.emulator.client.sweeping import discard
+from aurora_lab.emulator.client.cleanup import destroy_temporary_region
+from aurora_lab.emulator.client.environment import activation_change
+from aurora_lab.emulator.client.launchers import configure_shell_clients
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
 from aurora_lab.emulator.runtime import ownership, postgis
@@ -42,9 +42,9 @@ class FreshRegion:
         outside = jupyter_environment(internal_environment(os.environ))
         # The learner's own home page must not show what was solved here.
         outside.pop(WORKSPACE, None)
-        lead_aws_cli(self.home, self.info, outside)
-        change = enter(
-            self.home, self.info, tools_folder(), outside, remember=False, audience=Audience.NOTEBOOK
+        configure_shell_clients(self.home, self.info, outside)
+        change = activation_change(
+            self.home, self.info, tools_folder(), outside, save_secrets=False, audience=Audience.NOTEBOOK
         )
         # A learner's own start-up files must not decide what a lesson does.
         return {**change.apply(outside), "IPYTHONDIR": str(self.workspace / ".ipython"), VARIABLE: "still"}
@@ -62,7 +62,7 @@ def fresh_region(
         Path(folder).chmod(0o755)
         home, workspace = Home(Path(folder) / "home"), Path(folder) / "work"
         workspace.mkdir()
-        usual = shared.launcher() or client.as_program
+        usual = shared.launcher() or client.launch_subprocess
 
         def launch(
             arguments: Sequence[str], place: Path, environment: Mapping[str, str], errors: IO[bytes]
@@ -70,7 +70,7 @@ def fresh_region(
             return usual(arguments, place, {**environment, postgis.DISABLE_VARIABLE: "1"}, errors)
 
         try:
-            info = client.start(home, runtime, scale, templates=shared.templates, launcher=launch)
+            info = client.start_region(home, runtime, scale, templates=shared.templates, launcher=launch)
             yield FreshRegion(home, info, workspace, Path(folder))
         finally:
-            discard(home)
+            destroy_temporary_region(home)

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any, Protocol
 
 from aurora_lab.course.notebooks import LARGEST_BYTES
-from aurora_lab.emulator.client.sweeping import discard
+from aurora_lab.emulator.client.cleanup import destroy_temporary_region
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.runtime import ownership
 from aurora_lab.emulator.runtime.environment import PYTHON_COMMAND, internal_environment
@@ -179,7 +179,7 @@ def _copy(notebook: Path, folder: Path) -> Path:
 def _end_regions(folder: Path) -> None:
     """End the regions that a killed pytest has left running."""
     for left in folder.glob("aurora-lab-*/home"):
-        discard(Home(left))
+        destroy_temporary_region(Home(left))
 
 
 # Runs the pytest that grades: forked from the fork server, which has loaded it, or started if there is none.

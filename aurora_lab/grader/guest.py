@@ -25,10 +25,10 @@ from aurora_lab.course.exercises import Lesson
 from aurora_lab.course.surroundings import tools_folder
 from aurora_lab.course.views.live_map import VARIABLE
 from aurora_lab.emulator.client import launchers
-from aurora_lab.emulator.client.client import RegionError, endpoint_doors
-from aurora_lab.emulator.client.environment import enter
+from aurora_lab.emulator.client.client import RegionError, endpoint_socket_addresses
+from aurora_lab.emulator.client.environment import activation_change
 from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.endpoints.addresses import EVERYWHERE
+from aurora_lab.emulator.endpoints.addresses import ALL_INTERFACES
 from aurora_lab.emulator.runtime import ownership
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.environment import Audience
@@ -59,7 +59,7 @@ class Guest:
                 f"Lesson {lesson.id} needs port {MYSQL_PORT} of {region.info.address}, which another program has. "
                 "Stop that program while you grade."
             )
-        needed = launchers.PROGRAMS if lesson.mysql else ()
+        needed = launchers.MYSQL_PROGRAMS if lesson.mysql else ()
         self._mysql = [ensure_mysql_binaries(default_version()).path(name) for name in needed]
         """MySQL's client programs, if the lesson needs them."""
         self.region = region
@@ -89,7 +89,7 @@ class Guest:
         connection = write_connection(folder)
         (folder / "bin").mkdir()
         if own := launchers.find_aws_cli({"PATH": SYSTEM_PATH}):
-            launchers.write(folder / "bin" / "aws", own)
+            launchers.write_aws_launcher(folder / "bin" / "aws", own)
         else:
             aws_server.install(folder / "bin", folder / "aws", Path(sysconfig.get_path("scripts")) / "aws")
         for program in self._mysql:
@@ -148,23 +148,23 @@ class Guest:
     def _doors(self) -> list[tuple[str, int]]:
         info = self.region.info
         if self._mysql:  # each of its endpoints has an address of its own, which nobody knows yet
-            return [("127.0.0.1", info.http_port), (EVERYWHERE, info.port), (EVERYWHERE, MYSQL_PORT)]
+            return [("127.0.0.1", info.http_port), (ALL_INTERFACES, info.port), (ALL_INTERFACES, MYSQL_PORT)]
         return [("127.0.0.1", info.http_port), (info.address, info.port)]
 
     def _endpoints(self) -> list[Address]:
         """Where the region's endpoints listen right now."""
         info = self.region.info
         with contextlib.suppress(RegionError):
-            return [(info.address, info.port), *endpoint_doors(self.region.home).values()]
+            return [(info.address, info.port), *endpoint_socket_addresses(self.region.home).values()]
         return []
 
     def _environment(self, programs: Path) -> dict[str, str]:
         """The kernel's environment, with only the time zone from the grader's own."""
         plain = {name: os.environ[name] for name in PASSED_ON if name in os.environ}
         plain |= {"PATH": SYSTEM_PATH, "HOME": str(self.work), "USER": "learner", "LOGNAME": "learner"}
-        inside = enter(self.home, self.region.info, tools_folder(), plain, audience=Audience.NOTEBOOK).apply(
-            plain
-        )
+        inside = activation_change(
+            self.home, self.region.info, tools_folder(), plain, audience=Audience.NOTEBOOK
+        ).apply(plain)
         inside["PATH"] = f"{programs}{os.pathsep}{inside['PATH']}"
         return {
             **inside,
@@ -289,7 +289,10 @@ class Bridge:
     def _carry(self, client: socket.socket, leads_to: Address) -> None:
         try:
             with contextlib.suppress(OSError):
-                if leads_to[0] == EVERYWHERE and (leads_to := client.getsockname()) not in self._endpoints():
+                if (
+                    leads_to[0] == ALL_INTERFACES
+                    and (leads_to := client.getsockname()) not in self._endpoints()
+                ):
                     return
                 region = self._keep(socket.create_connection(leads_to, timeout=SECONDS))
                 for end in (client, region):

@@ -13,7 +13,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from aurora_lab.emulator.client.client import RegionError, endpoint_addresses
+from aurora_lab.emulator.client.client import RegionError, endpoint_ip_addresses
 from aurora_lab.emulator.controlplane.home import Home, default_home
 from aurora_lab.testing.redirects import endpoint_redirects, redirected
 
@@ -42,7 +42,7 @@ def main() -> None:
     with suppress(RegionError):
         home = Home(default_home())
         arguments = redirected(arguments, endpoint_redirects(home), os.environ)
-        arguments = by_address(arguments, endpoint_addresses(home))
+        arguments = by_address(arguments, endpoint_ip_addresses(home))
     os.execv(program, [program, *arguments])
 
 

@@ -15,7 +15,7 @@ from typing import Any
 import psycopg
 
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.client.client import endpoint_addresses, endpoint_doors
+from aurora_lab.emulator.client.client import endpoint_ip_addresses, endpoint_socket_addresses
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.runtime.timeouts import wait_or_raise
 from aurora_lab.testing.own_region import aws, info_of, own_region, way_to
@@ -90,7 +90,7 @@ class ProgramCluster:
 
     def addresses(self) -> dict[str, str]:
         """The address of each endpoint, by its name."""
-        return endpoint_addresses(self.home)
+        return endpoint_ip_addresses(self.home)
 
     def create(self, instances: int, size: str = CLASS, **asked: Any) -> dict[str, Any]:
         """Ask for it, with instances NAME-1, NAME-2 …; see `wait`. Returns the API's answer about the cluster."""
@@ -117,7 +117,7 @@ class ProgramCluster:
 
     def status_of(self, name: str) -> dict[str, Any]:
         """What `aurora-lab status` knows about a cluster of the region. Raises NoClusterError."""
-        found: list[dict[str, Any]] = client.status(self.home)["clusters"]
+        found: list[dict[str, Any]] = client.region_status(self.home)["clusters"]
         for item in found:
             if item["id"] == name:
                 return item
@@ -151,7 +151,7 @@ class ProgramCluster:
     def signs(self) -> str:
         """The status of everything in the region: while that changes, there's a reason to wait (`until`)."""
         try:
-            clusters = client.status(self.home)["clusters"]
+            clusters = client.region_status(self.home)["clusters"]
         except client.RegionError:
             return ""
         return str(
@@ -185,15 +185,17 @@ class ProgramCluster:
     def administrate(self, instance: str, sql: str, *values: Any) -> list[list[Any]]:
         """Run a statement as the region's administrator on one instance; returns its rows."""
         asked = {"instance": instance, "database": self.login.database, "sql": sql}
-        rows: list[list[Any]] = client.ask(self.home, "sql", {**asked, "parameters": list(values) or None})[
-            "rows"
-        ]
+        rows: list[list[Any]] = client.call_lab_api(
+            self.home, "sql", {**asked, "parameters": list(values) or None}
+        )["rows"]
         return rows
 
     def fault(self, kind: str, name: str, action: str) -> None:
         """Cause or undo a fault, as `aurora-lab fault` does."""
         body = {"kind": kind, "name": name, "action": action}
-        client.ask(self.home, "fault", {**body, "cluster": self.name} if kind == "storage-node" else body)
+        client.call_lab_api(
+            self.home, "fault", {**body, "cluster": self.name} if kind == "storage-node" else body
+        )
 
 
 class MySqlCluster(ProgramCluster):
@@ -203,13 +205,13 @@ class MySqlCluster(ProgramCluster):
 
     @property
     def port(self) -> int:
-        return endpoint_doors(self.home)[self.endpoint][1]
+        return endpoint_socket_addresses(self.home)[self.endpoint][1]
 
     def connect(self, host: str = "", **options: Any) -> Any:
         """Connect with PyMySQL to an endpoint's own address, with TLS checked. Raises pymysql.Error, OSError."""
         import pymysql  # noqa: PLC0415 - only where there is MySQL
 
-        if (door := endpoint_doors(self.home).get(host or self.endpoint)) is None:
+        if (door := endpoint_socket_addresses(self.home).get(host or self.endpoint)) is None:
             raise OSError(f"{host} leads nowhere yet")
         login = {"user": self.login.user, "password": self.login.password, "database": self.login.database}
         usual = {**login, "ssl_ca": str(self.home.ca_file), "autocommit": True, "connect_timeout": 10}
@@ -217,7 +219,7 @@ class MySqlCluster(ProgramCluster):
 
     def administrate(self, instance: str, sql: str, *values: Any) -> list[list[Any]]:
         asked = {"instance": instance, "sql": sql, "parameters": list(values)}
-        return list(client.ask(self.home, "mysql-sql", asked)["rows"])
+        return list(client.call_lab_api(self.home, "mysql-sql", asked)["rows"])
 
 
 KINDS: Mapping[str, type[ProgramCluster]] = {POSTGRESQL: ProgramCluster, MYSQL: MySqlCluster}
@@ -225,7 +227,7 @@ KINDS: Mapping[str, type[ProgramCluster]] = {POSTGRESQL: ProgramCluster, MYSQL: 
 
 def known_cluster(home: Home, name: str, environ: Mapping[str, str]) -> ProgramCluster:
     """A cluster that is there, with the login in `environ`. Raises client.RegionError, which says what to do."""
-    clusters = {item["id"]: item for item in client.status(home)["clusters"]}
+    clusters = {item["id"]: item for item in client.region_status(home)["clusters"]}
     if name not in clusters:
         raise client.RegionError(f"There is no cluster {name!r}. There are: {', '.join(clusters) or 'none'}.")
     engine = aws(home).describe_db_clusters(DBClusterIdentifier=name)["DBClusters"][0]["Engine"]

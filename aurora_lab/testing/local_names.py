@@ -10,13 +10,13 @@ import socket
 from contextlib import suppress
 from typing import Any
 
-from aurora_lab.emulator.client.client import RegionError, endpoint_addresses
+from aurora_lab.emulator.client.client import RegionError, endpoint_ip_addresses
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from aurora_lab.emulator.endpoints.addresses import LOOPBACK
-from aurora_lab.emulator.endpoints.names import DOMAIN, DSQL_DOMAIN, normal
+from aurora_lab.emulator.endpoints.names import DSQL_DOMAIN, RDS_DOMAIN, normalize_host
 from aurora_lab.testing.redirects import endpoint_redirects
 
-ENDINGS = (f".{DOMAIN}", f".{DSQL_DOMAIN}")
+ENDINGS = (f".{RDS_DOMAIN}", f".{DSQL_DOMAIN}")
 ASK_SECONDS = 5.0
 
 
@@ -35,7 +35,7 @@ class LocalNames:
     def __call__(self, host: Any, port: Any, *how: Any, **more: Any) -> Any:
         address = self._address(host)
         if address == LOOPBACK:
-            port = self._own_port(normal(host), port)
+            port = self._own_port(normalize_host(host), port)
         return self._others(address or host, port, *how, **more)
 
     def _own_port(self, name: str, port: Any) -> Any:
@@ -47,7 +47,7 @@ class LocalNames:
 
     def _address(self, host: Any) -> str | None:
         """The address of one of the region's endpoints; None for any other name."""
-        if not isinstance(host, str) or not (name := normal(host)).endswith(ENDINGS):
+        if not isinstance(host, str) or not (name := normalize_host(host)).endswith(ENDINGS):
             return None
         info = self.home.info()
         if info is not None and (name not in self._known or info != self._asked):
@@ -56,7 +56,7 @@ class LocalNames:
 
     def _ask(self) -> dict[str, str]:
         try:
-            return endpoint_addresses(self.home, ASK_SECONDS)
+            return endpoint_ip_addresses(self.home, ASK_SECONDS)
         except Exception:
             # If the region fails, names are resolved as usual.
             return {}

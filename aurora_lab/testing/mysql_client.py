@@ -16,7 +16,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.client.client import endpoint_addresses
+from aurora_lab.emulator.client.client import endpoint_ip_addresses
 from aurora_lab.emulator.controlplane.home import Home, default_home
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.environment import NO_DOTFILES_VARIABLE
@@ -34,7 +34,7 @@ def run(home: Home, program: str, arguments: Sequence[str], environment: Mapping
     if NO_DOTFILES_VARIABLE in environment and not any(word.startswith(OPTION_FILES) for word in arguments):
         arguments = ["--no-defaults", *arguments]
     try:
-        addresses = endpoint_addresses(home)
+        addresses = endpoint_ip_addresses(home)
     except client.RegionError:
         addresses = {}
     with suppress(client.RegionError):

@@ -20,7 +20,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from aurora_lab.emulator.client.sweeping import BEFORE, HOSTS
+from aurora_lab.emulator.client.cleanup import HOSTS_BACKUP_NAME, HOSTS_FILE_NAME
 from aurora_lab.emulator.endpoints import hosts_file
 from aurora_lab.emulator.runtime import ownership
 
@@ -41,11 +41,11 @@ class Way:
 @contextmanager
 def found_by_name(addresses: Mapping[str, str], environment: Mapping[str, str]) -> Iterator[Way]:
     """The first way that works on this machine. `environment` is the program's."""
-    lines = hosts_file.lines(addresses)
+    lines = hosts_file.format_entries(addresses)
     with tempfile.TemporaryDirectory(prefix=ownership.temp_prefix("hosts")) as folder:
-        file = Path(folder) / HOSTS
+        file = Path(folder) / HOSTS_FILE_NAME
         file.write_text(
-            hosts_file.with_lines(_system_hosts(), lines), encoding="utf-8", errors="surrogateescape"
+            hosts_file.replace_lab_block(_system_hosts(), lines), encoding="utf-8", errors="surrogateescape"
         )
         Path(folder).chmod(0o755)
         name = next(iter(addresses))
@@ -54,7 +54,7 @@ def found_by_name(addresses: Mapping[str, str], environment: Mapping[str, str]) 
                 yield way
                 return
         if _in_container():
-            with _in_shared_file(lines, file.with_name(BEFORE)):
+            with _in_shared_file(lines, file.with_name(HOSTS_BACKUP_NAME)):
                 yield Way("shared file")
             return
         yield by_driver(file, addresses[name], environment)
@@ -62,13 +62,13 @@ def found_by_name(addresses: Mapping[str, str], environment: Mapping[str, str]) 
 
 def _system_hosts() -> str:
     try:
-        return hosts_file.without(hosts_file.read(hosts_file.FILE))
+        return hosts_file.remove_lab_block(hosts_file.read_hosts(hosts_file.HOSTS_PATH))
     except (OSError, hosts_file.MarkerError):
         return "127.0.0.1 localhost\n"
 
 
 def own_hosts_file(file: Path) -> Way | None:
-    if sys.platform != "linux" or not hosts_file.FILE.exists():
+    if sys.platform != "linux" or not hosts_file.HOSTS_PATH.exists():
         return None
     return Way("hosts file", (sys.executable, "-I", "-S", str(INSIDE), str(file)))
 
@@ -98,19 +98,19 @@ def works(way: Way, name: str, address: str, environment: Mapping[str, str]) -> 
 def _in_container() -> bool:
     """Whether this machine is a container in which we may write the hosts file."""
     signs = (Path("/.dockerenv"), Path("/run/.containerenv"))
-    return any(sign.exists() for sign in signs) and os.access(hosts_file.FILE, os.W_OK)
+    return any(sign.exists() for sign in signs) and os.access(hosts_file.HOSTS_PATH, os.W_OK)
 
 
 @contextmanager
 def _in_shared_file(lines: Sequence[str], kept: Path) -> Iterator[None]:
     """`kept` is for who cleans up after us if we are killed."""
-    before = hosts_file.read(hosts_file.FILE)
-    hosts_file.write(kept, before)
-    hosts_file.write(hosts_file.FILE, hosts_file.with_lines(before, lines))
+    before = hosts_file.read_hosts(hosts_file.HOSTS_PATH)
+    hosts_file.write_hosts(kept, before)
+    hosts_file.write_hosts(hosts_file.HOSTS_PATH, hosts_file.replace_lab_block(before, lines))
     try:
         yield
     finally:
-        hosts_file.write(hosts_file.FILE, before)
+        hosts_file.write_hosts(hosts_file.HOSTS_PATH, before)
 
 
 def by_driver(file: Path, address: str, environment: Mapping[str, str]) -> Way:

@@ -20,7 +20,7 @@ import psutil
 from filelock import FileLock
 
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.client.sweeping import sweep
+from aurora_lab.emulator.client.cleanup import clean_up_orphans
 from aurora_lab.emulator.controlplane.home import (
     DEFAULT_REGION,
     DUMMY_KEY,
@@ -30,14 +30,14 @@ from aurora_lab.emulator.controlplane.home import (
     RegionInfo,
 )
 from aurora_lab.emulator.controlplane.orphans import kill_orphans
-from aurora_lab.emulator.endpoints.certificates import make_spare
+from aurora_lab.emulator.endpoints.certificates import create_shared_ca
 from aurora_lab.emulator.runtime import ownership
 from aurora_lab.emulator.runtime.package_cache import cache_folder
 
 
 def new_home(name: str, *, memory: bool) -> Home:
     """An empty home in a temporary folder; in memory, if asked for and possible."""
-    sweep()
+    clean_up_orphans()
     base = str(MEMORY) if memory and MEMORY.is_dir() else tempfile.gettempdir()
     folder = Path(tempfile.mkdtemp(prefix=ownership.temp_prefix(name, base), dir=base))
     folder.chmod(0o755)
@@ -107,7 +107,7 @@ def _launch(
 ) -> client.RegionProcess:
     """Start a region that ends with this process, even if that is killed."""
     own = ("--short-lived", "--owner", str(os.getpid()))
-    return client.as_program(
+    return client.launch_subprocess(
         [*arguments, *own], folder, {**environment, **ownership.owner_environment()}, errors
     )
 
@@ -121,8 +121,8 @@ def own_region(name: str, progress: Callable[[str], None] = lambda _step: None) 
             contextlib.suppress(OSError),
             FileLock(f"{templates}.lock"),
         ):  # without a spare, it makes its own CA
-            make_spare(templates, DEFAULT_REGION)
-        client.start(home, "embedded", progress=progress, templates=templates, launcher=_launch)
+            create_shared_ca(templates, DEFAULT_REGION)
+        client.start_region(home, "embedded", progress=progress, templates=templates, launcher=_launch)
         yield home
 
 
@@ -135,7 +135,7 @@ def own_home(name: str, *, memory: bool) -> Iterator[Home]:
     finally:
         try:
             with contextlib.suppress(client.RegionError, OSError, psutil.Error):
-                client.stop(home)
+                client.stop_region(home)
         finally:
             remove_home(home)
 

@@ -9,9 +9,9 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 
-from aurora_lab.emulator.client.client import ask
+from aurora_lab.emulator.client.client import call_lab_api
 from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.endpoints.names import normal
+from aurora_lab.emulator.endpoints.names import normalize_host
 
 Redirects = Mapping[str, Sequence[int]]
 """By endpoint: its port in the API, and its own."""
@@ -20,7 +20,7 @@ _OPTION = re.compile(r"(?P<name>-h|-P|--host(?==|$)|--port(?==|$))=?(?P<value>.*
 
 def endpoint_redirects(home: Home, seconds: float = 60.0) -> Redirects:
     """Empty where each endpoint has an address of its own. Raises RegionError."""
-    return dict(ask(home, "names", seconds=seconds).get("redirects", {}))
+    return dict(call_lab_api(home, "names", seconds=seconds).get("redirects", {}))
 
 
 def redirected(arguments: Sequence[str], redirects: Redirects, environment: Mapping[str, str]) -> list[str]:
@@ -35,7 +35,7 @@ def redirected(arguments: Sequence[str], redirects: Redirects, environment: Mapp
         if option := _OPTION.fullmatch(word):
             value = option["value"] or next(words, "")
             host, port = (value, port) if option["name"] in ("-h", "--host") else (host, value)
-    if ports := redirects.get(normal(host)):
+    if ports := redirects.get(normalize_host(host)):
         public, own = ports
         if port in ("", str(public)):
             return [*arguments[:end], f"--port={own}", *arguments[end:]]  # the last one counts

@@ -7,9 +7,9 @@ from pathlib import Path
 from types import MappingProxyType
 from urllib.parse import quote, urlencode
 
-from aurora_lab.emulator.client.environment import NODE_CA, enter
+from aurora_lab.emulator.client.environment import NODE_CA_VARIABLE, activation_change
 from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.endpoints.addresses import Door
+from aurora_lab.emulator.endpoints.addresses import SocketAddress
 from aurora_lab.emulator.runtime.binaries import client_bin_folder
 from aurora_lab.emulator.runtime.environment import Audience
 from aurora_lab.testing.cluster import LOGIN_VARIABLES, MYSQL, POSTGRESQL, Login, ProgramCluster
@@ -34,7 +34,7 @@ OF_CLIENTS = {
 }
 
 
-def url_of(login: Login, door: Door, engine: str = POSTGRESQL, **options: str) -> str:
+def url_of(login: Login, door: SocketAddress, engine: str = POSTGRESQL, **options: str) -> str:
     words = f"?{urlencode(options)}" if options else ""
     who = quote(login.user, "") + (f":{quote(login.password, '')}" if login.password else "")
     return f"{SCHEMES[engine]}://{who}@{door[0]}:{door[1]}/{quote(login.database, '')}{words}"
@@ -42,7 +42,7 @@ def url_of(login: Login, door: Door, engine: str = POSTGRESQL, **options: str) -
 
 def _trusted_by_node(home: Home, environ: Mapping[str, str]) -> Path:
     """The region's authorities, with those that somebody has told Node.js to trust: it takes only one file."""
-    theirs = Path(environ.get(NODE_CA, ""))
+    theirs = Path(environ.get(NODE_CA_VARIABLE, ""))
     if not theirs.is_file() or theirs.name == home.ca_file.name:
         return home.ca_file
     both = home.certificates / "node-bundle.pem"
@@ -53,8 +53,8 @@ def _trusted_by_node(home: Home, environ: Mapping[str, str]) -> Path:
 def environment(cluster: ProgramCluster, environ: Mapping[str, str]) -> dict[str, str]:
     """`environ`, changed so that a program in it finds the cluster, and nothing on real AWS."""
     home, login, port = cluster.home, cluster.login, cluster.port
-    found = enter(
-        home, info_of(home), client_bin_folder(), environ, remember=False, audience=Audience.PROGRAM
+    found = activation_change(
+        home, info_of(home), client_bin_folder(), environ, save_secrets=False, audience=Audience.PROGRAM
     ).apply(environ)
     # The names lead there by themselves. The address would lead the program's other connections there, too.
     found.pop("PGHOSTADDR", None)
@@ -70,7 +70,7 @@ def environment(cluster: ProgramCluster, environ: Mapping[str, str]) -> dict[str
         )
     return {
         **found,
-        NODE_CA: str(_trusted_by_node(home, environ)),
+        NODE_CA_VARIABLE: str(_trusted_by_node(home, environ)),
         **({"DB_SECRET_ARN": login.secret} if login.secret else {}),
         "DB_CLUSTER_IDENTIFIER": cluster.name,
         # Otherwise a program's lines would arrive in large pieces, and the drill reads some of them.
@@ -80,8 +80,8 @@ def environment(cluster: ProgramCluster, environ: Mapping[str, str]) -> dict[str
 
 def connection(
     login: Login,
-    writer: Door,
-    reader: Door,
+    writer: SocketAddress,
+    reader: SocketAddress,
     engine: str = POSTGRESQL,
     trust: Mapping[str, str] = MappingProxyType({}),
 ) -> dict[str, str]:

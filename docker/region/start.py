@@ -68,7 +68,7 @@ def main(arguments: Sequence[str]) -> int:
         click.echo(error, err=True)
         return 1
     finally:
-        client.stop(home)
+        client.stop_region(home)
 
 
 def start_meanwhile(home: Home, cluster: str) -> int:
@@ -112,9 +112,9 @@ def start(home: Home, cluster: str) -> int:
     ]
 
     def launch(given: Sequence[str], *rest: Any) -> client.RegionProcess:
-        return client.as_program([*given, *options], *rest)
+        return client.launch_subprocess([*given, *options], *rest)
 
-    return client.start(home, "embedded", templates=TEMPLATES, launcher=launch).pid
+    return client.start_region(home, "embedded", templates=TEMPLATES, launcher=launch).pid
 
 
 def create(cluster: ProgramCluster, given: Mapping[str, str]) -> None:

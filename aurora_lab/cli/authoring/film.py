@@ -82,7 +82,7 @@ def _failover(home: Home, homes: dict[str, str], zone: str) -> list[Moment]:
     moments = [(0.0, _look(home))]
     began, patience = time.monotonic(), StallTimeout(30)
     with ThreadPoolExecutor(1) as thread:
-        failing = thread.submit(client.ask, home, "fault", asked("az", zone, None, None))
+        failing = thread.submit(client.call_lab_api, home, "fault", asked("az", zone, None, None))
         while not (failing.done() and _is_well(moments[-1][1], zone)):
             if (now := _look(home)) != moments[-1][1]:
                 moments.append((time.monotonic() - began, now))
@@ -95,7 +95,7 @@ def _failover(home: Home, homes: dict[str, str], zone: str) -> list[Moment]:
 
 def _look(home: Home) -> dict[str, Any]:
     """The map's data, without what is too small to read in a moment, or never the same."""
-    seen = client.look(home)
+    seen = client.fetch_live_state(home)
     cluster = next(item for item in seen["clusters"] if item["id"] == CLUSTER)
     for instance in cluster["instances"]:
         instance.update({name: 0 for name in ("connections", "cpu", "lag_ms") if name in instance})
@@ -107,7 +107,7 @@ def _look(home: Home) -> dict[str, Any]:
 
 
 def _is_available(home: Home, name: str) -> bool:
-    clusters = client.look(home)["clusters"]
+    clusters = client.fetch_live_state(home)["clusters"]
     return any(
         item["id"] == name and item["status"] == "available"
         for cluster in clusters

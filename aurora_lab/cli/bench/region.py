@@ -70,7 +70,7 @@ class Bench:
 
     def start(self) -> float:
         """Start the region; returns how many seconds that takes."""
-        return seconds_of(lambda: client.start(self.home, "embedded"))
+        return seconds_of(lambda: client.start_region(self.home, "embedded"))
 
     def start_again(self) -> float:
         """The median of three restarts, in seconds."""
@@ -78,7 +78,7 @@ class Bench:
 
     def restart(self) -> float:
         """Stop the region, and start it on the same home. Returns the seconds of the start."""
-        client.stop(self.home)
+        client.stop_region(self.home)
         return self.start()
 
     @property
@@ -114,7 +114,7 @@ class Bench:
     def three_instances(self) -> float:
         """Seconds from the first API call to answers on both endpoints of a cluster of three. Median of three."""
         took = []
-        client.ask(self.home, "scale", {"scale": 100})
+        client.call_lab_api(self.home, "scale", {"scale": 100})
         for _ in range(ROUNDS):
             time.sleep(REST_SECONDS)
             self.rds.describe_db_clusters()
@@ -123,7 +123,7 @@ class Bench:
             took.append(time.perf_counter() - began)
             made.wait()
             made.delete()
-        client.ask(self.home, "scale", {"scale": 10})
+        client.call_lab_api(self.home, "scale", {"scale": 10})
         return median(took)
 
     def memory(self, size: str) -> tuple[int, int]:
@@ -133,7 +133,7 @@ class Bench:
         """
         with self.for_now(3, size):
             time.sleep(3.0)
-            status = client.status(self.home)
+            status = client.region_status(self.home)
             time.sleep(QUIET_SECONDS)
             quiet = median([self._memory_after(1.0) for _ in range(ROUNDS)])  # autovacuum comes and goes
         servers = sum(item["memory_bytes"] for cluster in status["clusters"] for item in cluster["instances"])
@@ -150,9 +150,9 @@ class Bench:
 
     def idle(self, clusters: int, running: int) -> tuple[float, float, float]:
         """With this many clusters in all, of which some have an instance: the shares of a processor that the region
-        and all of its servers take, and the seconds of a `status`.
+        and all of its servers take, and the seconds of a `region_status`.
         """
-        there = client.status(self.home)["clusters"]
+        there = client.region_status(self.home)["clusters"]
         more = [self.new() for _ in range(clusters - len(there))]
         for number, each in enumerate(more, sum(bool(cluster["instances"]) for cluster in there)):
             each.create(int(number < running))
@@ -168,7 +168,11 @@ class Bench:
         before = used()
         time.sleep(IDLE_SECONDS)
         own, servers = ((now - then) / IDLE_SECONDS for now, then in zip(used(), before, strict=True))
-        return own, servers, median([seconds_of(lambda: client.status(self.home)) for _ in range(ROUNDS)])
+        return (
+            own,
+            servers,
+            median([seconds_of(lambda: client.region_status(self.home)) for _ in range(ROUNDS)]),
+        )
 
     def check_in_notebook(self) -> tuple[float, float]:
         """Seconds for an empty cell and for a cell with a check, in a kernel that has run both before."""

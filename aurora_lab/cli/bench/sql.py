@@ -19,7 +19,7 @@ import psycopg
 
 from aurora_lab.cli.bench.region import PASSWORD, USER, Bench, Row
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.endpoints.addresses import Door
+from aurora_lab.emulator.endpoints.addresses import SocketAddress
 from aurora_lab.emulator.runtime.binaries import client_bin_folder
 from aurora_lab.emulator.runtime.timeouts import wait_until
 from aurora_lab.testing.cluster import ProgramCluster, create
@@ -132,7 +132,7 @@ def transactions_per_second(bench: Bench, clients: int) -> tuple[list[float], li
     return routed, direct
 
 
-def ways(cluster: ProgramCluster) -> tuple[Door, Door]:
+def ways(cluster: ProgramCluster) -> tuple[SocketAddress, SocketAddress]:
     """The addresses of the router, and of the cluster's only server."""
     info = info_of(cluster.home)
     return (info.address, info.port), ("127.0.0.1", cluster.status()["instances"][0]["server_port"])
@@ -148,7 +148,7 @@ class Login:
     """Further `PG…` variables."""
 
 
-def login(cluster: ProgramCluster, address: Door, host: str = "") -> Login:
+def login(cluster: ProgramCluster, address: SocketAddress, host: str = "") -> Login:
     """A login by name with TLS checked, as for a learner. `address` is the router's or a server's."""
     tls = {"PGSSLMODE": "verify-full", "PGSSLROOTCERT": str(cluster.home.ca_file)}
     return Login(host or cluster.endpoint, address[1], USER, PASSWORD, {"PGHOSTADDR": address[0], **tls})
@@ -229,7 +229,7 @@ def _one_gap(bench: Bench, name: str, how: str) -> float:
 
     def fail() -> None:
         if how == "killed":
-            client.ask(bench.home, "fault", {"instance": name, "action": "kill"})
+            client.call_lab_api(bench.home, "fault", {"instance": name, "action": "kill"})
         else:
             bench.rds.reboot_db_instance(DBInstanceIdentifier=name, ForceFailover=True)
 
@@ -242,7 +242,7 @@ def _one_gap(bench: Bench, name: str, how: str) -> float:
 
 
 def _status(bench: Bench, name: str) -> dict[str, Any]:
-    databases: list[dict[str, Any]] = client.status(bench.home)["databases"]
+    databases: list[dict[str, Any]] = client.region_status(bench.home)["databases"]
     return next(item for item in databases if item["id"] == name)
 
 

@@ -24,7 +24,7 @@ from aurora_lab.course.own_words import MARK, file_name, key_in, own_words
 from aurora_lab.course.places import Places, find_places
 from aurora_lab.course.plaintext import to_notebook
 from aurora_lab.course.progress import Progress
-from aurora_lab.emulator.client.sweeping import sweep
+from aurora_lab.emulator.client.cleanup import clean_up_orphans
 from aurora_lab.emulator.runtime import ownership
 from aurora_lab.grader.confinement import SandboxError
 from aurora_lab.grader.grade import Options, Result
@@ -195,7 +195,7 @@ def _shown_as_passed(notebook: Notebook) -> Iterator[str]:
 def _grade(path: Path, notebook: Notebook, name: str, options: Options) -> list[Result]:
     """The grader's results for a copy with this name: the learner may go on working. Raises CommandError."""
     click.echo(f"Running {harmless(str(path))} in a new region. That can take a few minutes.", err=True)
-    sweep()
+    clean_up_orphans()
     with tempfile.TemporaryDirectory(
         prefix=ownership.temp_prefix("class"), ignore_cleanup_errors=True
     ) as folder:

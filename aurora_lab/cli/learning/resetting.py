@@ -70,7 +70,7 @@ def _reset_region(home: Home, yes: bool) -> None:
             abort=True,
             err=True,
         )
-    client.stop(home)
+    client.stop_region(home)
     # A region that died may have left servers, which would go on writing to the moved files.
     end_servers(home)
     stamp = f"{datetime.now().astimezone():%Y-%m-%d-%H%M%S}"

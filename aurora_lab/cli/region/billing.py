@@ -117,7 +117,7 @@ def _cluster(
     info = context.info(home)
     # Imported only if there is a region.
     from aurora_lab.course.views.bill_picture import cluster_bill  # noqa: PLC0415
-    from aurora_lab.emulator.client.metered import UnknownClusterError  # noqa: PLC0415
+    from aurora_lab.emulator.client.metering import UnknownClusterError  # noqa: PLC0415
 
     since, last = window
     hours = None if last is None else Fraction(last)
@@ -131,7 +131,7 @@ def _cluster(
         f"Hours are of the lab clock, which passes {speed} times as fast as yours.",
         f"The cluster is in the lab's {info.region}; on AWS it would cost what is billed here at the prices of "
         f"{book.region}.",
-        *metered.assumed,
+        *metered.assumptions,
     ]
     about = {"cluster": cluster, "scales": list(metered.scales), "assumed": said}
     _show([found.bill], found.break_even, as_json, plot, about)

@@ -19,9 +19,9 @@ from aurora_lab.cli.options import home_option, one_region_option
 from aurora_lab.cli.typed import say
 from aurora_lab.course.surroundings import tools_folder
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.client.client import endpoint_addresses
-from aurora_lab.emulator.client.environment import Change, enter, leave
-from aurora_lab.emulator.client.launchers import lead_aws_cli
+from aurora_lab.emulator.client.client import endpoint_ip_addresses
+from aurora_lab.emulator.client.environment import EnvironmentChange, activation_change, deactivation_change
+from aurora_lab.emulator.client.launchers import configure_shell_clients
 from aurora_lab.emulator.controlplane.dsql.access import new_token
 from aurora_lab.emulator.controlplane.engines.known import engine_of
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
@@ -54,7 +54,7 @@ _PROGRAMS = {
 }
 
 
-def render(change: Change, shell: str) -> str:
+def render(change: EnvironmentChange, shell: str) -> str:
     """Return the lines that make `change` in `shell` (one of SHELLS).
 
     Each line ends in a semicolon, so that an `eval` whose quotes were forgotten still works.
@@ -129,11 +129,11 @@ def env_command(shell: str | None, unset: bool) -> None:
     home = context.home()
     shell = shell or detect(ancestors())
     if unset:
-        change = leave(home, tools_folder(), os.environ)
+        change = deactivation_change(home, tools_folder(), os.environ)
     else:
         info = context.info(home)
-        lead_aws_cli(home, info, os.environ)
-        change = enter(home, info, tools_folder(), os.environ)
+        configure_shell_clients(home, info, os.environ)
+        change = activation_change(home, info, tools_folder(), os.environ)
     click.echo(render(change, shell), nl=False)
     if sys.stdout.isatty():
         use = USE[shell].replace("aurora-lab env", "aurora-lab env --unset" if unset else "aurora-lab env")
@@ -178,7 +178,7 @@ def psql_command(
     """
     home = context.home(region)
     found = context.info(home)
-    state = client.status(home)
+    state = client.region_status(home)
     described = describe(state, cluster)
     host = host_of(described, endpoint)
     engine = engine_of(str(described.get("engine_version")))
@@ -192,7 +192,7 @@ def psql_command(
     tools = tools_folder()
     if tools is None:
         raise CommandError("psql was not found. `aurora-lab doctor` says what to do.")
-    environment = enter(home, found, tools, os.environ).apply(os.environ)
+    environment = activation_change(home, found, tools, os.environ).apply(os.environ)
     if described in (state.get("dsql") or []) and username == described["master_username"]:
         with isolated_environment():
             environment["PGPASSWORD"] = new_token(host, found.region)
@@ -286,7 +286,7 @@ def mysql_command(
     """
     home = context.home(region)
     context.info(home)
-    found = describe(client.status(home), cluster)
+    found = describe(client.region_status(home), cluster)
     if (tool := engine_of(str(found.get("engine_version"))).client) != "mysql":
         raise CommandError(f"{found['id']} is no Aurora MySQL cluster. Try: aurora-lab {tool} {found['id']}")
     words = [
@@ -330,7 +330,7 @@ AGAIN = "Run it again when clusters or instances have come or gone."
 @click.option(
     "--file",
     type=click.Path(path_type=Path, dir_okay=False, readable=False),
-    default=hosts_file.FILE,
+    default=hosts_file.HOSTS_PATH,
     show_default=True,
     help="The hosts file.",
 )
@@ -359,10 +359,10 @@ def hosts_command(*, install: bool, remove: bool, yes: bool, file: Path) -> None
         _change(file, [], yes, home)
         return
     info = context.info(home)
-    found = endpoint_addresses(home)
+    found = endpoint_ip_addresses(home)
     if not found:
         raise CommandError("The region has no endpoint yet: create a cluster first.")
-    ours = hosts_file.lines(found)
+    ours = hosts_file.format_entries(found)
     if install:
         _change(file, ours, yes, home)
         click.echo(f"{AGAIN} {_port(info)}")
@@ -380,8 +380,8 @@ def _port(info: RegionInfo) -> str:
 def _change(file: Path, ours: list[str], yes: bool, home: Home) -> None:
     """Replace this command's lines in the hosts file, or remove them if `ours` is empty."""
     try:
-        text = hosts_file.read(file)
-        changed = hosts_file.with_lines(text, ours) if ours else hosts_file.without(text)
+        text = hosts_file.read_hosts(file)
+        changed = hosts_file.replace_lab_block(text, ours) if ours else hosts_file.remove_lab_block(text)
         if changed == text:
             click.echo(f"{file} needs no change.")
             return
@@ -389,7 +389,7 @@ def _change(file: Path, ours: list[str], yes: bool, home: Home) -> None:
             raise PermissionError
         question = f"Put these lines into {file}?" if ours else f"Take the lines of aurora-lab out of {file}?"
         context.agree(question, f"This would change {file}.", yes, ours)
-        hosts_file.write(file, changed)
+        hosts_file.write_hosts(file, changed)
     except hosts_file.MarkerError as error:
         raise CommandError(
             f"In {file}, {error}. Nothing was changed: remove the lines of aurora-lab there yourself."
@@ -406,5 +406,5 @@ def _as_root(file: Path, ours: list[str], home: Home) -> str:
     """The same command for root, who has another PATH and another home."""
     program = ["sudo", sys.executable, "-P", "-m", "aurora_lab.cli", "hosts"]
     options = ["--install" if ours else "--remove"]
-    options += ["--file", str(file)] if file != hosts_file.FILE else []
+    options += ["--file", str(file)] if file != hosts_file.HOSTS_PATH else []
     return shlex.join([*program, *options, "--home", str(home.folder.absolute())])

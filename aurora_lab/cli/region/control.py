@@ -1,4 +1,4 @@
-"""`start`, `stop`, `status` and `events`."""
+"""`start`, `stop_region`, `region_status` and `events`."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from aurora_lab.cli.options import home_option, one_region_option, region_option
 from aurora_lab.cli.region.connect import USE, ancestors, detect
 from aurora_lab.cli.typed import say
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.client.launchers import lead_aws_cli
+from aurora_lab.emulator.client.launchers import configure_shell_clients
 from aurora_lab.emulator.controlplane.notices import take_notices
 from aurora_lab.emulator.controlplane.state.clock import timestamp
 
@@ -29,7 +29,7 @@ def start_command(runtime: str, scale: float | None) -> None:
     """
     home = context.home()
     info = context.start(home, runtime, scale)
-    lead_aws_cli(home, info, os.environ)  # for shells that are still open
+    configure_shell_clients(home, info, os.environ)  # for shells that are still open
     click.echo(f"The region {info.region} is ready ({info.runtime} runtime): {info.url}")
     for notice in take_notices(home):
         click.echo(notice)
@@ -41,7 +41,7 @@ def start_command(runtime: str, scale: float | None) -> None:
 def stop_command() -> None:
     """Stop the region. Clusters and their data stay for the next start."""
     home = context.home()
-    if home.folder.is_dir() and client.stop(home):
+    if home.folder.is_dir() and client.stop_region(home):
         say("The region has stopped. Its clusters come back with `aurora-lab start`.")
     else:
         click.echo("The region is not running.")
@@ -54,7 +54,7 @@ def stop_command() -> None:
 def status_command(as_json: bool, region: str | None) -> None:
     """Show clusters, instances, roles, lag, endpoints, memory, runtime and the lab clock."""
     home = context.home(region)
-    state = {"url": context.info(home).url, **client.status(home)}
+    state = {"url": context.info(home).url, **client.region_status(home)}
     if as_json:
         click.echo(json.dumps(state, indent=2))
         return
@@ -74,7 +74,7 @@ def events_command(minutes: int, as_json: bool, region: str | None) -> None:
     context.info(home)
     since = timestamp(datetime.now(UTC) - timedelta(minutes=minutes))
     # Times of this form sort as text.
-    events = [event for event in client.ask(home, "events") if event["at"] >= since]
+    events = [event for event in client.call_lab_api(home, "events") if event["at"] >= since]
     if as_json:
         click.echo(json.dumps(events, indent=2))
         return

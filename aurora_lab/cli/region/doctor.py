@@ -30,7 +30,7 @@ from aurora_lab.cli.options import home_option
 from aurora_lab.cli.typed import as_typed
 from aurora_lab.course.surroundings import tools_folder
 from aurora_lab.emulator.client import client, launchers
-from aurora_lab.emulator.client.environment import inside, program_folders
+from aurora_lab.emulator.client.environment import is_lab_environment, program_folders
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.binaries import find_binaries
@@ -125,7 +125,7 @@ def check_aws(environ: Mapping[str, str]) -> Finding:
     used = own or lab or typed
     if used is None:
         return _note("not found", "Install it with `pip install 'awscli>=1.46'`, or use boto3.")
-    known = launchers.version(used)
+    known = launchers.aws_cli_version(used)
     if not known:
         return _note(
             f"{used} did not say its version",
@@ -137,7 +137,7 @@ def check_aws(environ: Mapping[str, str]) -> Finding:
             f"{text} does not obey AWS_ENDPOINT_URL",
             "Commands could reach real AWS. Install a newer one: `pip install 'awscli>=1.46'`.",
         )
-    if typed not in (None, used, lab) and not inside(environ):
+    if typed not in (None, used, lab) and not is_lab_environment(environ):
         return _note(
             f"{text}; in this shell `aws` means another one, {typed}",
             'Run eval "$(aurora-lab env)" in this shell: it puts the right one first, and leads it to the region.',
@@ -195,7 +195,7 @@ def check_ports(home: Home) -> Finding:
             f"no port of 127.0.0.1 can be listened on ({(error.strerror or '').lower()})",
             "A firewall or a sandbox forbids it. Allow it, or use another machine.",
         )
-    info = client.running(home)
+    info = client.find_running_region(home)
     if info is not None and (info.address, info.port) == ("127.0.0.1", 5432):
         return _good("the region has 127.0.0.1:5432")
     try:
@@ -207,11 +207,11 @@ def check_ports(home: Home) -> Finding:
 
 
 def check_region(home: Home) -> Finding:
-    info = client.running(home)
+    info = client.find_running_region(home)
     if info is None:
         return _note("not running", "Start it with `aurora-lab start`, or open a lesson.")
     try:
-        client.status(home)
+        client.region_status(home)
     except client.RegionError as error:
         return _missing(f"it runs at {info.url}, and is in trouble", str(error))
     return _good(f"{info.region} at {info.url}, {info.runtime} runtime")
@@ -242,7 +242,7 @@ def check_browser(environ: Mapping[str, str]) -> Finding:
 
 def check_environment(environ: Mapping[str, str]) -> Finding:
     """Whether this shell's environment leads to the region."""
-    if inside(environ):
+    if is_lab_environment(environ):
         return _good("it leads to the region")
     names = sorted(
         name
@@ -279,7 +279,7 @@ def _containers_instead(home: Home) -> str:
 
 
 def _obeys(known: tuple[int, ...]) -> bool:
-    return known >= (launchers.SINCE if known[:1] == (2,) else AWS_CLI)
+    return known >= (launchers.MIN_AWS_CLI_VERSION if known[:1] == (2,) else AWS_CLI)
 
 
 def _run(*command: str) -> str:

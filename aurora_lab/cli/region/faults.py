@@ -41,7 +41,7 @@ def fault_command(
     action = action or word  # as lab.fault("az", "us-west-2a", "undo") has it
     home = context.home(region)
     context.info(home)
-    done = client.ask(home, "fault", asked(kind, name, action, cluster))
+    done = client.call_lab_api(home, "fault", asked(kind, name, action, cluster))
     click.echo(sentence(done))
     if done["action"] == "undo":
         return
@@ -62,9 +62,9 @@ def lag_command(milliseconds: int | None, between_regions: bool) -> None:
     which = "global" if between_regions else "replica"
     what = "a commit arrives in another Region" if between_regions else "readers show a commit"
     if milliseconds is None:
-        now = client.status(home)[f"{which}_lag_ms"]
+        now = client.region_status(home)[f"{which}_lag_ms"]
         click.echo(f"{what[0].upper()}{what[1:]} {now} ms after it was made.")
     else:
-        now = client.ask(home, f"{which}-lag", {"milliseconds": milliseconds})["milliseconds"]
+        now = client.call_lab_api(home, f"{which}-lag", {"milliseconds": milliseconds})["milliseconds"]
         default = "" if between_regions else f" (the default is {DEFAULT_MS} ms)"
         click.echo(f"From now on {what} {now} ms after it was made{default}.")

@@ -243,7 +243,7 @@ def map_command(*, cluster: str | None, once: bool, region: str | None) -> None:
     """
     home = context.home(region)
     context.info(home)
-    seen = client.look(home)
+    seen = client.fetch_live_state(home)
     if cluster is not None and not any(item["id"] == cluster for item in seen["clusters"]):
         there = ", ".join(item["id"] for item in seen["clusters"]) or "none"
         raise CommandError(f"There is no cluster {cluster} in the region. There are: {there}.")
@@ -287,6 +287,6 @@ def _follow(home: Home, cluster: str | None, frames: Frames) -> None:
 
 def _look(home: Home) -> dict[str, object] | None:
     try:
-        return client.look(home)
+        return client.fetch_live_state(home)
     except RegionError:
         return None

@@ -64,7 +64,7 @@ def serve_command(*, ip: str, port: int, workspace: Path | None, runtime: str, s
                 jupyter.serve(session, notebook, free, False, ready, ip=ip)
     finally:
         # An absent learner shouldn't take memory, and a container would end the region less gently.
-        client.stop(home)
+        client.stop_region(home)
 
 
 def serve_hub(session: jupyter.Session, notebook: str | None) -> None:

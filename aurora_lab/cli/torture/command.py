@@ -307,7 +307,7 @@ def torture_command(
     seed = random.SystemRandom().randrange(1 << 30) if seed is None else seed
     faults = DEFAULT_FAULTS if faults is None and minutes is None else faults
     console = Console(stderr=True)
-    if client.running(Home(default_home())) is not None:
+    if client.find_running_region(Home(default_home())) is not None:
         console.print("Your own region runs too. It is not touched, but both share this machine.")
     with (
         console.status(f"seed {seed}: making a cluster") as status,

@@ -40,7 +40,7 @@ class DsqlArena(SinglePrimaryArena):
         return self.home.bucket / "dsql-backups" / server_name(self.identifier)
 
     def status(self) -> dict[str, Any]:
-        (shown,) = (item for item in client.status(self.home)["dsql"] if item["id"] == self.identifier)
+        (shown,) = (item for item in client.region_status(self.home)["dsql"] if item["id"] == self.identifier)
         return {**shown, "instances": [{**shown, "id": CLUSTER}], "reader_endpoint": None, "volume": None}
 
     def roles(self) -> tuple[str, list[str]]:

@@ -53,7 +53,7 @@ class InstanceArena(SinglePrimaryArena):
         return self.home.bucket / "db-backups" / self._resources[CLUSTER]
 
     def status(self) -> dict[str, Any]:
-        (shown,) = (item for item in client.status(self.home)["databases"] if item["id"] == CLUSTER)
+        (shown,) = (item for item in client.region_status(self.home)["databases"] if item["id"] == CLUSTER)
         return {**shown, "instances": [shown], "reader_endpoint": None, "volume": None}
 
     def roles(self) -> tuple[str, list[str]]:

@@ -68,7 +68,7 @@ class Arena(ProgramCluster):
         """What the folders of the cluster and its instances are called."""
 
     def start(self) -> None:
-        client.start(self.home, "embedded", SCALE)
+        client.start_region(self.home, "embedded", SCALE)
 
     @property
     def info(self) -> RegionInfo:
@@ -254,7 +254,7 @@ def arena(kind: Callable[[Path], Arena] = Arena, *, memory: bool = True) -> Iter
         yield made
     finally:
         with contextlib.suppress(client.RegionError, OSError, psutil.Error):
-            client.stop(made.home)
+            client.stop_region(made.home)
         with contextlib.suppress(OSError, psutil.Error):
             made.kill_everything()
         if not made.kept:

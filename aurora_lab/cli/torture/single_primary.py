@@ -60,7 +60,7 @@ class SinglePrimaryArena(Arena, ABC):
 
     def signs(self) -> str:
         with contextlib.suppress(client.RegionError):
-            shown = client.status(self.home)
+            shown = client.region_status(self.home)
             return str([(item["id"], item["status"]) for item in (*shown["databases"], *shown["dsql"])])
         return ""
 

@@ -17,8 +17,8 @@ import botocore.session
 from botocore import configprovider, credentials, utils
 from botocore.exceptions import CredentialRetrievalError
 
-from aurora_lab.emulator.client.environment import inside, user_environment
-from aurora_lab.emulator.client.launchers import find_aws_cli, lab_folders
+from aurora_lab.emulator.client.environment import is_lab_environment, user_environment
+from aurora_lab.emulator.client.launchers import find_aws_cli, lab_bin_folders
 
 
 def helper_environment(environ: Mapping[str, str]) -> dict[str, str]:
@@ -26,7 +26,7 @@ def helper_environment(environ: Mapping[str, str]) -> dict[str, str]:
     users = user_environment(environ)
     path = os.get_exec_path(users)
     # `uv run aurora-lab aws …` is connected to no region, but has the lab's `python` and `aws` first on its PATH.
-    if "UV" in users and not inside(environ) and path[:1] == lab_folders()[:1]:
+    if "UV" in users and not is_lab_environment(environ) and path[:1] == lab_bin_folders()[:1]:
         users["PATH"] = os.pathsep.join([*path[1:], path[0]])
     return users
 

@@ -22,7 +22,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 
 from aurora_lab.course.real_aws.credentials import helper_environment, user_session
 from aurora_lab.emulator.client import launchers
-from aurora_lab.emulator.client.environment import inside
+from aurora_lab.emulator.client.environment import is_lab_environment
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET, RegionInfo
 
 REGION = "us-east-1"
@@ -76,10 +76,10 @@ def real_session(profile: str | None, region: str, folder: str = "~/.aws") -> bo
     """
     environ = helper_environment(os.environ)
     chosen = profile or None
-    if inside(os.environ):
+    if is_lab_environment(os.environ):
         chosen = chosen or environ.get("AWS_DEFAULT_PROFILE") or environ.get("AWS_PROFILE") or "default"
     session = user_session(chosen, region, environ)
-    if inside(os.environ):
+    if is_lab_environment(os.environ):
         session.set_config_variable("config_file", environ.get("AWS_CONFIG_FILE") or f"{folder}/config")
         session.set_config_variable(
             "credentials_file", environ.get("AWS_SHARED_CREDENTIALS_FILE") or f"{folder}/credentials"

@@ -19,8 +19,8 @@ from aurora_lab.course.scenarios.replays import replay
 from aurora_lab.course.short_errors import shorten
 from aurora_lab.course.waiting import insist, wait_while
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.client.client import RegionError, RegionTroubleError
-from aurora_lab.emulator.client.launchers import lead_to_mysql
+from aurora_lab.emulator.client.client import RegionError, RegionUnhealthyError
+from aurora_lab.emulator.client.launchers import write_mysql_launchers
 from aurora_lab.emulator.controlplane.home import Home, default_home
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
@@ -256,7 +256,7 @@ def _zones_out(region: str) -> list[str]:
     home = Home(default_home())
     home.region = region
     try:
-        return list(client.ask(home, "outages")["zones"])
+        return list(client.call_lab_api(home, "outages")["zones"])
     except RegionError:  # The region may run an earlier release.
         return []
 
@@ -427,8 +427,8 @@ class MySqlErrands:
         told = Timer(SAID_AFTER, to_stdout, [FETCHING])
         told.start()
         try:
-            version = client.ask(self._home, "mysql", {}, seconds=FETCH_SECONDS)["version"]
-        except RegionTroubleError as error:
+            version = client.call_lab_api(self._home, "mysql", {}, seconds=FETCH_SECONDS)["version"]
+        except RegionUnhealthyError as error:
             to_stdout(f"{error} {NEEDED}" if needed else NONE)
             return False
         except RegionError as error:
@@ -438,6 +438,6 @@ class MySqlErrands:
             told.cancel()
         with suppress(PermissionError):  # a home that is somebody else's
             self._home.programs.mkdir(exist_ok=True)
-            lead_to_mysql(self._home.programs)
+            write_mysql_launchers(self._home.programs)
         to_stdout(f"MySQL {version} is here.")
         return True

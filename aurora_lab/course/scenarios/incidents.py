@@ -50,7 +50,7 @@ def cause(home: Home, kind: str, name: str, action: str | None, cluster: str | N
     if kind == "region" and action != "undo":
         lab_global.let_writers_arrive(name)
     caused.append(f"{kind} {name}")
-    return Card(Mood.NOTE, sentence(client.ask(home, "fault", asked(kind, name, action, cluster))))
+    return Card(Mood.NOTE, sentence(client.call_lab_api(home, "fault", asked(kind, name, action, cluster))))
 
 
 class Tries(list[tuple[float, str]]):

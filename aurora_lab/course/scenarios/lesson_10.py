@@ -183,12 +183,12 @@ def start_over(shop: str) -> None:
 def _slow_day() -> Iterator[None]:
     """The copy is a second behind, whichever cells have set the lag in the meantime."""
     home = Home(default_home())
-    usual = client.status(home)["global_lag_ms"]
-    client.ask(home, "global-lag", {"milliseconds": SLOW_DAY})
+    usual = client.region_status(home)["global_lag_ms"]
+    client.call_lab_api(home, "global-lag", {"milliseconds": SLOW_DAY})
     try:
         yield
     finally:
-        client.ask(home, "global-lag", {"milliseconds": usual})
+        client.call_lab_api(home, "global-lag", {"milliseconds": usual})
 
 
 def _settle(clusters: Sequence[LabCluster]) -> None:

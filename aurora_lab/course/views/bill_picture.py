@@ -12,7 +12,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 from aurora_lab.course.views.picture import DIM, GROUND, INK, THEME, image, text
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.client.metered import CloudWatch, Metered, MetricSource, meter
+from aurora_lab.emulator.client.metering import (
+    CloudWatchMetrics,
+    MeteredUsage,
+    MetricSource,
+    measure_cluster_usage,
+)
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET, Home
 from aurora_lab.models.billing import SECTIONS, Bill, BreakEven, bill, break_even, shown
 from aurora_lab.models.price_book import PriceBook
@@ -147,7 +152,7 @@ if TYPE_CHECKING:
 class ClusterBill:
     """A cluster's usage and its price."""
 
-    metered: Metered
+    metered: MeteredUsage
     bill: Bill
     break_even: BreakEven
 
@@ -160,7 +165,7 @@ class ClusterBill:
             for line in self.bill.lines
         ]
         lines += [f"  not measured: {missing}" for missing in self.bill.not_measured]
-        return "\n".join([*lines, *(f"  {sentence}" for sentence in self.metered.assumed)])
+        return "\n".join([*lines, *(f"  {sentence}" for sentence in self.metered.assumptions)])
 
     def _repr_mimebundle_(self, **_: object) -> dict[str, str]:
         drawn = bill_image([self.bill], self.break_even)
@@ -183,12 +188,12 @@ def cluster_bill(
     `since`: a moment of the real clock; `last_hours`: lab hours. `metrics`: by default the region's.
     Raises RegionError, UnknownClusterError, PriceBookError.
     """
-    ledger = client.ask(home, "ledger")
+    ledger = client.call_lab_api(home, "ledger")
     if metrics is None:
         info = home.info()
         assert info is not None, "it has just answered"
-        metrics = CloudWatch(_cloudwatch(info))
-    metered = meter(
+        metrics = CloudWatchMetrics(_cloudwatch(info))
+    metered = measure_cluster_usage(
         ledger, metrics, cluster, since=since, last_hours=last_hours, bytes_now=_bytes_now(home, cluster)
     )
     parts = (book, metered.usage, metered.start, metered.end)
@@ -196,7 +201,7 @@ def cluster_bill(
 
 
 def _bytes_now(home: Home, cluster: str) -> int | None:
-    for item in client.ask(home, "live")["clusters"]:
+    for item in client.call_lab_api(home, "live")["clusters"]:
         if item["id"] == cluster.lower() and (volume := item.get("volume")):
             # 0 means that it hasn't been counted yet.
             return int(volume["bytes_used"]) or None

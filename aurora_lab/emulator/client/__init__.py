@@ -1,1 +1,1 @@
-"""What other processes use: how they find a region, start and stop it, and lead clients to it."""
+"""The client side of the emulator: finds, starts and stops a region, and points other programs at it."""

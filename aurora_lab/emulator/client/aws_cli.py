@@ -1,14 +1,14 @@
-"""A plugin for version 1 of the AWS CLI, named in the settings that lab shells have (`launchers.lead_aws_cli`).
+"""A plugin that keeps version 1 of the AWS CLI in the lab. `launchers.configure_shell_clients` enables it.
 
-In us-east-1 the AWS CLI gives RDS and similar services an AWS address, whatever `AWS_ENDPOINT_URL` says, and
-SQS, EMR, Health in every Region (`awscli/customizations/overridesslcommonname.py`). Tutorials use us-east-1.
-So:
+The AWS CLI overrides `AWS_ENDPOINT_URL` with a real AWS address for RDS and similar services in us-east-1, which
+tutorials use, and for SQS, EMR and Health in every Region (`awscli/customizations/overridesslcommonname.py`). This
+plugin:
 
-- an address that nobody has typed is removed again, and `AWS_ENDPOINT_URL` counts;
-- any other connection to another machine is refused, in a sentence. `--endpoint-url` may name any address;
-- `aws dsql` gets the commands for tokens, which version 2 has.
+- removes that override, so that `AWS_ENDPOINT_URL` applies;
+- refuses any other connection to another machine, unless `--endpoint-url` is given;
+- adds the token commands of version 2 to `aws dsql`.
 
-It runs in the AWS CLI's process, which has its own botocore: nothing of AWS's may be imported up here.
+It runs in the AWS CLI's process, which has its own botocore, so it must not import AWS packages at module level.
 """
 
 from __future__ import annotations
@@ -21,14 +21,16 @@ from functools import partial
 from typing import Any
 from urllib.parse import urlsplit
 
-ENDPOINTS = "AWS_ENDPOINT_URL"
-ADDRESS_IS_FIRST = ("socket.getaddrinfo", "socket.gethostbyname")
-ADDRESS_IS_SECOND = ("socket.connect", "socket.sendto")
-"""Audit events of Python's `socket`, by the position of the address in their arguments."""
+ENDPOINT_VARIABLE = "AWS_ENDPOINT_URL"
+LOOKUP_AUDIT_EVENTS = ("socket.getaddrinfo", "socket.gethostbyname")
+CONNECT_AUDIT_EVENTS = ("socket.connect", "socket.sendto")
+"""Audit events of `socket`. The address is the first argument of a lookup, and the second of these."""
 
-TOKENS = {
-    "generate-db-connect-admin-auth-token": "Makes a token with which user admin connects to a DSQL cluster.",
-    "generate-db-connect-auth-token": "Makes a token with which a user other than admin connects to a DSQL cluster.",
+TOKEN_COMMANDS = {
+    "generate-db-connect-admin-auth-token": "Generates a token with which user admin connects to a DSQL cluster.",
+    "generate-db-connect-auth-token": (
+        "Generates a token with which a user other than admin connects to a DSQL cluster."
+    ),
 }
 TOKEN_OPTIONS = [
     {"name": "hostname", "required": True, "help_text": "The cluster's endpoint."},
@@ -36,12 +38,12 @@ TOKEN_OPTIONS = [
         "name": "expires-in",
         "cli_type_name": "integer",
         "default": 900,
-        "help_text": "For how many seconds the token is good.",
+        "help_text": "The number of seconds for which the token is valid.",
     },
 ]
 
 
-class ElsewhereError(Exception):
+class RemoteHostError(Exception):
     """A command would have connected to another machine."""
 
     def __init__(self, host: str) -> None:
@@ -53,18 +55,18 @@ class ElsewhereError(Exception):
 
 def awscli_initialize(events: Any) -> None:
     """Called by the AWS CLI when it starts."""
-    events.register("session-initialized", partial(_stay, events))
-    events.register("building-command-table.dsql", _add_tokens)
+    events.register("session-initialized", partial(_restrict_to_lab, events))
+    events.register("building-command-table.dsql", _add_token_commands)
 
 
-def leads_here(environ: Mapping[str, str]) -> bool:
-    """Whether every endpoint that the environment names is on this machine."""
-    named = [value for name, value in environ.items() if name.startswith(ENDPOINTS) and value]
-    return bool(named) and all(is_here(urlsplit(value).hostname) for value in named)
+def has_only_local_endpoints(environ: Mapping[str, str]) -> bool:
+    """Return whether the environment sets AWS endpoint URLs, and all of them are on this machine."""
+    urls = [value for name, value in environ.items() if name.startswith(ENDPOINT_VARIABLE) and value]
+    return bool(urls) and all(is_local_host(urlsplit(value).hostname) for value in urls)
 
 
-def is_here(host: object) -> bool:
-    """Whether a host's name or address is this machine's own, or a socket has neither."""
+def is_local_host(host: object) -> bool:
+    """Return whether `host` is localhost or a loopback address, or isn't a host name at all."""
     text = host.decode("ascii", "replace") if isinstance(host, bytes | bytearray) else host
     if not isinstance(text, str) or text in ("", "localhost"):
         return True
@@ -74,32 +76,32 @@ def is_here(host: object) -> bool:
         return False
 
 
-def refuse_elsewhere(event: str, arguments: tuple[Any, ...]) -> None:
-    """An audit hook. Raises ElsewhereError before anything is sent to, or asked about, another machine."""
-    if event in ADDRESS_IS_FIRST:
+def block_remote_hosts(event: str, arguments: tuple[Any, ...]) -> None:
+    """An audit hook that raises RemoteHostError before another machine is looked up or contacted."""
+    if event in LOOKUP_AUDIT_EVENTS:
         host = arguments[0]
-    elif event in ADDRESS_IS_SECOND and isinstance(arguments[1], tuple):  # otherwise it is a Unix socket
+    elif event in CONNECT_AUDIT_EVENTS and isinstance(arguments[1], tuple):  # otherwise it is a Unix socket
         host = arguments[1][0]
     else:
         return
-    if not is_here(host):
-        raise ElsewhereError(str(host))
+    if not is_local_host(host):
+        raise RemoteHostError(str(host))
 
 
-def _stay(events: Any, parsed_args: Any, **_: Any) -> None:
-    """Called once the command line has been read."""
-    if parsed_args.endpoint_url is None and ENDPOINTS in os.environ:
-        # Only now, to come after the last handler that the AWS CLI itself registers.
-        events.register_last("before-building-argument-table-parser", _forget_endpoint)
-        if leads_here(os.environ):
-            sys.addaudithook(refuse_elsewhere)
+def _restrict_to_lab(events: Any, parsed_args: Any, **_: Any) -> None:
+    """Called once the command line has been parsed."""
+    if parsed_args.endpoint_url is None and ENDPOINT_VARIABLE in os.environ:
+        # Registered only now, so that it runs after the last handler that the AWS CLI itself registers.
+        events.register_last("before-building-argument-table-parser", _clear_endpoint_override)
+        if has_only_local_endpoints(os.environ):
+            sys.addaudithook(block_remote_hosts)
 
 
-def _forget_endpoint(parsed_globals: Any, **_: Any) -> None:
+def _clear_endpoint_override(parsed_globals: Any, **_: Any) -> None:
     parsed_globals.endpoint_url = None
 
 
-def _add_tokens(command_table: dict[str, Any], session: Any, **_: Any) -> None:
+def _add_token_commands(command_table: dict[str, Any], session: Any, **_: Any) -> None:
     from awscli.customizations.commands import BasicCommand  # type: ignore[import-untyped] # noqa: PLC0415
 
     class TokenCommand(BasicCommand):  # type: ignore[misc]
@@ -113,6 +115,6 @@ def _add_tokens(command_table: dict[str, Any], session: Any, **_: Any) -> None:
             sys.stdout.write(f"{generate(parsed_args.hostname, ExpiresIn=parsed_args.expires_in)}\n")
             return 0
 
-    for name, description in TOKENS.items():
-        made = type(name, (TokenCommand,), {"NAME": name, "DESCRIPTION": description})
-        command_table.setdefault(name, made(session))
+    for name, description in TOKEN_COMMANDS.items():
+        command_class = type(name, (TokenCommand,), {"NAME": name, "DESCRIPTION": description})
+        command_table.setdefault(name, command_class(session))

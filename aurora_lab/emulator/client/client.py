@@ -1,4 +1,4 @@
-"""How other processes start, stop and query a region."""
+"""Starts, stops and queries a region from another process, and replaces a region that runs an earlier release."""
 
 from __future__ import annotations
 
@@ -30,96 +30,104 @@ from aurora_lab.emulator.runtime.package_cache import cache_folder
 from aurora_lab.emulator.runtime.processes import is_alive
 from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_until
 
-START_SECONDS = 180.0
-"""How long nothing may move while a region starts, which may have to fetch PostgreSQL first."""
-GUARD_SECONDS = 1.0
-"""How often to look whether something moves."""
-STOP_SECONDS = 90.0
-KILL_SECONDS = 10.0
-ASK_SECONDS = 15.0
-ALREADY_RUNNING = 3
-"""The exit code of a region whose home is taken."""
-NOT_RUNNING = "The region is not running. Start it with `aurora-lab start`."
-Progress = Callable[[str], None]
+START_STALL_SECONDS = 180.0
+"""The stall timeout for a region's start, which may have to download PostgreSQL first."""
+WATCHDOG_POLL_SECONDS = 1.0
+"""How often to check whether a starting region makes progress."""
+STOP_TIMEOUT_SECONDS = 90.0
+KILL_TIMEOUT_SECONDS = 10.0
+PROBE_TIMEOUT_SECONDS = 15.0
+EXIT_ALREADY_RUNNING = 3
+"""The exit code of a region whose home is locked by another one."""
+NOT_RUNNING_MESSAGE = "The region is not running. Start it with `aurora-lab start`."
+ProgressCallback = Callable[[str], None]
+
+LIVE_STATE_TIMEOUT_SECONDS = 2.0
+"""Short, because a healthy region responds in milliseconds."""
+
+LATER_RELEASE_MESSAGE = (
+    "This region runs with another aurora-lab, which came after this one. "
+    "To run it with this one, use `aurora-lab stop` and then `aurora-lab start`."
+)
 
 
 class RegionProcess(Protocol):
-    """A region's process while it starts."""
+    """A handle on a region's process during its start."""
 
     @property
     def stdout(self) -> IO[bytes] | None:
-        """Where the process reports its progress."""
+        """The pipe on which the process reports its progress."""
 
     def wait(self) -> int | None:
-        """The exit code, once the process has ended."""
+        """Wait for the process to exit, and return its exit code."""
 
     def kill(self) -> None:
-        """End the process."""
+        """Kill the process."""
 
-    def let_go(self) -> None:
-        """Leave the process running: nobody will wait for its end."""
+    def detach(self) -> None:
+        """Leave the process running, and never wait for it."""
 
 
 Launcher = Callable[[Sequence[str], Path, Mapping[str, str], IO[bytes]], RegionProcess]
-"""Starts a region's process with the daemon's arguments, in a folder, with an environment; errors go to the file."""
+"""Starts a region's process, given the daemon's arguments, a working directory, an environment and a stderr file."""
 
 
 class RegionError(Exception):
-    """The region cannot do what was asked; the message is one sentence that says what to do."""
+    """A request to the region failed. The message is one sentence that says what to do."""
 
 
-class RegionTroubleError(RegionError):
-    """The region runs, but has a problem: its container engine is gone, for instance."""
+class RegionUnhealthyError(RegionError):
+    """The region is running but responds with a server error, for example because its container engine is down."""
 
 
-class SilentRegionError(RegionError):
-    """The region's process runs, but does not answer."""
+class RegionUnresponsiveError(RegionError):
+    """The region's process is running but does not respond."""
 
-    def __init__(self, pid: int, *, refuses: bool) -> None:
-        """`refuses`: the region accepts no connections, like one that is just starting or stopping."""
+    def __init__(self, pid: int, *, connection_refused: bool) -> None:
+        """`connection_refused` is usually true while a region starts or stops."""
         super().__init__(
-            f"The region runs (process {pid}) and does not answer. It may be busy, or on its way up or down: try again "
+            f"The region runs (process {pid}) and does not answer. It may be busy, starting or stopping: try again "
             "in a moment. `aurora-lab stop` ends it all the same; its clusters and their data stay."
         )
-        self.refuses = refuses
+        self.connection_refused = connection_refused
 
 
-def running(home: Home) -> RegionInfo | None:
-    """The region that runs on this home, or None. Raises SilentRegionError if it does not answer."""
-    found = _heard(home, "clock")
-    return found[0] if found is not None else None
+def find_running_region(home: Home) -> RegionInfo | None:
+    """Return the region running on this home, or None. Raise RegionUnresponsiveError if it doesn't respond."""
+    result = _probe_region(home, "clock")
+    return result[0] if result is not None else None
 
 
-def last_seen(home: Home) -> tuple[RegionInfo, dict[str, Any]] | None:
-    """Like `running`, with the region's status, which is empty if the region has a problem."""
-    return _heard(home, "status")
+def find_region_with_status(home: Home) -> tuple[RegionInfo, dict[str, Any]] | None:
+    """Like `find_running_region`, but also return the status, which is empty if the region is unhealthy."""
+    return _probe_region(home, "status")
 
 
-def _heard(home: Home, question: str) -> tuple[RegionInfo, dict[str, Any]] | None:
+def _probe_region(home: Home, route: str) -> tuple[RegionInfo, dict[str, Any]] | None:
     info = home.info()
     if info is None or not psutil.pid_exists(info.pid):
         return None
     try:
-        answer = dict(_call(info, question, None, seconds=ASK_SECONDS))
-        # After a region was killed, another home's region may have its port. A graded submission sees only
-        # its own processes: for it, the id is 1.
-        ours = info.pid == 1 or answer.get("pid", info.pid) == info.pid
-        return (info, answer) if ours else None
-    except RegionError:  # The region has answered.
+        response = dict(_send_request(info, route, None, seconds=PROBE_TIMEOUT_SECONDS))
+        # After a region was killed, another home's region may have taken its port. A graded submission sees only its
+        # own processes, so there the region's id is 1.
+        is_ours = info.pid == 1 or response.get("pid", info.pid) == info.pid
+        return (info, response) if is_ours else None
+    except RegionError:  # an error response still shows that it is running
         return info, {}
     except (OSError, HTTPException, ValueError) as error:
-        if not _is_held(home, info):
+        if not _is_process_alive(home, info):
             return None
-        raise _silence(info, error) from error
+        raise _unresponsive_error(info, error) from error
 
 
-def _silence(info: RegionInfo, error: Exception) -> SilentRegionError:
+def _unresponsive_error(info: RegionInfo, error: Exception) -> RegionUnresponsiveError:
     reason = getattr(error, "reason", error)
-    return SilentRegionError(info.pid, refuses=isinstance(reason, ConnectionRefusedError))
+    return RegionUnresponsiveError(info.pid, connection_refused=isinstance(reason, ConnectionRefusedError))
 
 
-def _is_held(home: Home, info: RegionInfo) -> bool:
-    """Whether the region's process lives. Process ids are reused, but only it holds the home's lock."""
+def _is_process_alive(home: Home, info: RegionInfo) -> bool:
+    """Check the home's lock as well as the process id, because ids are reused."""
     if not psutil.pid_exists(info.pid):
         return False
     try:
@@ -131,31 +139,31 @@ def _is_held(home: Home, info: RegionInfo) -> bool:
         return True
 
 
-def start(
+def start_region(
     home: Home,
     runtime: str = "auto",
     scale: float = DEFAULT_SCALE,
-    progress: Progress = lambda _step: None,
+    progress: ProgressCallback = lambda _step: None,
     *,
     templates: Path | None = None,
     launcher: Launcher | None = None,
 ) -> RegionInfo:
-    """Start the region if it does not run, and return once it is ready. Raises RegionError.
+    """Start the region unless it is running, and return once it is ready. Raise RegionError.
 
-    `templates` holds the cluster template where others use it, too; see `Region`. `launcher` starts the process.
+    `templates` is a shared folder for the cluster template (see `Region`). `launcher` starts the process.
     """
-    patience = StallTimeout(START_SECONDS)
+    timeout = StallTimeout(START_STALL_SECONDS)
     try:
         home.close_to_others()
     except OSError as error:
         raise RegionError(
             f"The home {home.folder} cannot be made ({error.strerror}). Choose another one with --home."
         ) from error
-    while not patience.expired(_fetched()):
+    while not timeout.expired(_downloaded_bytes()):
         try:
-            info = running(home)
-        except SilentRegionError as error:
-            if not error.refuses:
+            info = find_running_region(home)
+        except RegionUnresponsiveError as error:
+            if not error.connection_refused:
                 raise
             progress("waiting for a region that is being stopped")
             sleep(0.05)
@@ -164,84 +172,86 @@ def start(
             return info
         arguments = ["--home", str(home.folder), "--runtime", runtime, "--scale", str(scale)]
         arguments += ["--templates", str(templates)] if templates else []
-        if _launch(home, arguments, launcher or as_program, progress):
+        if _launch_and_wait(home, arguments, launcher or launch_subprocess, progress):
             continue
         # Another process is starting or stopping the region on this home: wait for the result.
         progress("waiting for a region that is being started")
         sleep(0.05)
-    raise RegionError(f"The region was not ready, and nothing moved any more; {home.log} says why.")
+    raise RegionError(f"The region was not ready and stopped making progress; {home.log} says why.")
 
 
-def stop(home: Home) -> bool:
-    """Stop the region and its servers, cleanly if that still works; False if none ran. Raises RegionError."""
+def stop_region(home: Home) -> bool:
+    """Stop the region and its servers, cleanly if possible. Return False if none was running. Raise RegionError."""
     info = home.info()
-    if info is None or not _is_held(home, info):
+    if info is None or not _is_process_alive(home, info):
         return False
     process = psutil.Process(info.pid)
     try:
-        _call(info, "stop", {}, seconds=ASK_SECONDS)
+        _send_request(info, "stop", {}, seconds=PROBE_TIMEOUT_SECONDS)
     except (OSError, HTTPException, ValueError):
         # A signal also stops it cleanly; a suspended process has to be resumed for that.
         with contextlib.suppress(psutil.NoSuchProcess):
             process.resume()
             process.terminate()
-    if not _has_ended(process, STOP_SECONDS):
+    if not _wait_for_exit(process, STOP_TIMEOUT_SECONDS):
         with contextlib.suppress(psutil.NoSuchProcess):
             process.kill()
-        if not _has_ended(process, KILL_SECONDS):
-            raise RegionError(f"The region (process {info.pid}) does not end; {home.log} may say why.")
+        if not _wait_for_exit(process, KILL_TIMEOUT_SECONDS):
+            raise RegionError(
+                f"The region (process {info.pid}) could not be stopped; {home.log} may say why."
+            )
         end_servers(home, (info.runtime,))
     with contextlib.suppress(psutil.Error):
         process.wait(0)
     return True
 
 
-def _has_ended(process: psutil.Process, seconds: float) -> bool:
+def _wait_for_exit(process: psutil.Process, seconds: float) -> bool:
     # A JupyterLab that started the region may not reap its process, which then keeps its id.
     return wait_until(lambda: not is_alive(process), seconds, 0.01)
 
 
-def status(home: Home) -> dict[str, Any]:
-    """The region's status. Raises RegionError if none runs."""
-    answer = ask(home, "status")
-    assert isinstance(answer, dict)
-    return answer
+def region_status(home: Home) -> dict[str, Any]:
+    """Raise RegionError if no region is running."""
+    response = call_lab_api(home, "status")
+    assert isinstance(response, dict)
+    return response
 
 
 def clock_scale(home: Home) -> float:
-    """How many lab seconds pass in a real second. Raises RegionError if no region runs."""
+    """Return the number of lab seconds per real second. Raise RegionError if no region is running."""
     try:
-        return float(ask(home, "clock")["scale"])
+        return float(call_lab_api(home, "clock")["scale"])
     except RegionError:  # The region may run an earlier release.
-        return float(status(home)["scale"])
+        return float(region_status(home)["scale"])
 
 
-LOOK_SECONDS = 2.0
-"""The timeout for the live map: the region answers in milliseconds, or something is wrong."""
+def fetch_live_state(home: Home) -> dict[str, Any]:
+    """Return the region's current state for the live map. Raise RegionError on a timeout."""
+    response = call_lab_api(home, "live", seconds=LIVE_STATE_TIMEOUT_SECONDS)
+    assert isinstance(response, dict)
+    return response
 
 
-def look(home: Home) -> dict[str, Any]:
-    """The current state of the region, for the live map. Raises RegionError if the answer takes too long."""
-    answer = ask(home, "live", seconds=LOOK_SECONDS)
-    assert isinstance(answer, dict)
-    return answer
-
-
-def ask(home: Home, name: str, body: dict[str, Any] | None = None, seconds: float = 60.0) -> Any:
-    """Call the lab interface: to read (`body` None) or to change something. Raises RegionError."""
+def call_lab_api(home: Home, route: str, body: dict[str, Any] | None = None, seconds: float = 60.0) -> Any:
+    """Send a GET to `/_lab/ROUTE`, or a POST if there is a `body`, and return the JSON. Raise RegionError."""
     info = home.info()
     if info is None:
-        raise RegionError(NOT_RUNNING)
-    path = f"{name}?region={home.region}" if home.region else name
+        raise RegionError(NOT_RUNNING_MESSAGE)
+    path = f"{route}?region={home.region}" if home.region else route
     try:
-        return _call(info, path, body, seconds)
+        return _send_request(info, path, body, seconds)
     except (OSError, HTTPException, ValueError) as error:
-        raise (_silence(info, error) if _is_held(home, info) else RegionError(NOT_RUNNING)) from error
+        raise (
+            _unresponsive_error(info, error)
+            if _is_process_alive(home, info)
+            else RegionError(NOT_RUNNING_MESSAGE)
+        ) from error
 
 
-def _call(info: RegionInfo, name: str, body: dict[str, Any] | None, seconds: float = 60.0) -> Any:
+def _send_request(info: RegionInfo, route: str, body: dict[str, Any] | None, seconds: float = 60.0) -> Any:
     request = urllib.request.Request(
-        f"{info.url}/_lab/{name}",
+        f"{info.url}/_lab/{route}",
         data=None if body is None else json.dumps(body).encode(),
         headers={TOKEN_HEADER: info.token or info.fault_key, "Content-Type": "application/json"},
     )
@@ -256,100 +266,102 @@ def _call(info: RegionInfo, name: str, body: dict[str, Any] | None, seconds: flo
                 message = json.load(error)["error"]
             except (ValueError, KeyError, TypeError):
                 message = f"The region answered with HTTP {error.code}."
-        in_trouble = error.code >= HTTPStatus.INTERNAL_SERVER_ERROR
-        raise (RegionTroubleError if in_trouble else RegionError)(message) from None
+        is_server_error = error.code >= HTTPStatus.INTERNAL_SERVER_ERROR
+        raise (RegionUnhealthyError if is_server_error else RegionError)(message) from None
 
 
-class _Program:
+class _Subprocess:
     def __init__(self, process: subprocess.Popen[bytes]) -> None:
         self._process = process
         self.stdout, self.wait, self.kill = process.stdout, process.wait, process.kill
 
-    def let_go(self) -> None:
+    def detach(self) -> None:
         self._process.returncode = 0
 
 
-def as_program(
-    arguments: Sequence[str], folder: Path, environment: Mapping[str, str], errors: IO[bytes]
+def launch_subprocess(
+    arguments: Sequence[str], folder: Path, environment: Mapping[str, str], stderr: IO[bytes]
 ) -> RegionProcess:
-    """Start a region's process as a separate program."""
+    """Start the region's daemon in a new Python process. This is the default `Launcher`."""
     process = subprocess.Popen(
         [*PYTHON_COMMAND, "-m", "aurora_lab.emulator.controlplane.daemon", *arguments],
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
-        stderr=errors,
+        stderr=stderr,
         env=dict(environment),
         cwd=folder,
         start_new_session=True,
     )
-    return _Program(process)
+    return _Subprocess(process)
 
 
-def _fetched() -> int:
-    """How many bytes there are of the programs that are being fetched, by whichever region."""
-    found = 0
-    for making in cache_folder().glob("packages/.*.new-*"):
-        for folder, _, files in os.walk(making):
-            with contextlib.suppress(OSError):  # they are being moved
-                found += sum(Path(folder, name).lstat().st_size for name in files)
-    return found
+def _downloaded_bytes() -> int:
+    """Return the size of all package downloads in progress, by any region."""
+    total = 0
+    for download in cache_folder().glob("packages/.*.new-*"):
+        for folder, _, files in os.walk(download):
+            with contextlib.suppress(OSError):  # the files are being moved
+                total += sum(Path(folder, name).lstat().st_size for name in files)
+    return total
 
 
-def _launch(home: Home, arguments: Sequence[str], launcher: Launcher, progress: Progress) -> bool:
-    """Start the process and follow it until it is ready. False if the home is taken. Raises RegionError."""
+def _launch_and_wait(
+    home: Home, arguments: Sequence[str], launcher: Launcher, progress: ProgressCallback
+) -> bool:
+    """Start the process and wait until it is ready. Return False if the home is locked. Raise RegionError."""
     environment = internal_environment(os.environ)
     # With a memory arena for each of its many threads, glibc would keep several times the memory in use.
     environment.setdefault("MALLOC_ARENA_MAX", "1")
-    # Without this it would also keep free memory at the end of the heap, more of it after each large answer.
+    # Without this, glibc would also keep free memory at the end of the heap, more of it after each large response.
     environment.setdefault("MALLOC_TRIM_THRESHOLD_", "131072")
     try:
-        errors = (home.folder / "region.stderr").open("wb")
+        stderr = (home.folder / "region.stderr").open("wb")
     except OSError as error:
         raise RegionError(
             f"The home {home.folder} cannot be written ({error.strerror}). Choose another one with --home."
         ) from error
-    with errors:
-        process = launcher(arguments, home.folder, environment, errors)
+    with stderr:
+        process = launcher(arguments, home.folder, environment, stderr)
     assert process.stdout is not None
     ended, step = threading.Event(), ""
 
-    def guard() -> None:
-        """If a region hangs while it starts, the process that starts it must not hang, too."""
-        patience = StallTimeout(START_SECONDS)
-        while not ended.wait(GUARD_SECONDS):
-            if patience.expired((step, _fetched())):
+    def watchdog() -> None:
+        """Kill a region that stalls during its start, so that the caller doesn't hang with it."""
+        timeout = StallTimeout(START_STALL_SECONDS)
+        while not ended.wait(WATCHDOG_POLL_SECONDS):
+            if timeout.expired((step, _downloaded_bytes())):
                 process.kill()
                 return
 
-    threading.Thread(target=guard, daemon=True).start()
+    threading.Thread(target=watchdog, daemon=True).start()
     failure: str | None = None
     try:
         with process.stdout as lines:
             for line in lines:
-                message = _message(line)
+                message = _parse_progress_line(line)
                 if "step" in message:
                     step = message["step"]
                     progress(step)
                 if not message.get("running"):
                     failure = message.get("error", failure)
                 if message.get("ready"):
-                    process.let_go()
+                    process.detach()
                     return True
     finally:
         ended.set()
-    if process.wait() == ALREADY_RUNNING:
+    if process.wait() == EXIT_ALREADY_RUNNING:
         return False
     if failure is not None:
         raise RegionError(failure)
-    last = ""
+    last_line = ""
     with contextlib.suppress(OSError):
-        last = (home.folder / "region.stderr").read_text(errors="replace").strip().rsplit("\n", 1)[-1]
+        last_line = (home.folder / "region.stderr").read_text(errors="replace").strip().rsplit("\n", 1)[-1]
     raise RegionError(
-        f"The region ended before it was ready. {last} {home.log} says more.".replace("  ", " ")
+        f"The region ended before it was ready. {last_line} {home.log} says more.".replace("  ", " ")
     )
 
 
-def _message(line: bytes) -> dict[str, Any]:
+def _parse_progress_line(line: bytes) -> dict[str, Any]:
     try:
         message = json.loads(line)
     except ValueError:
@@ -357,101 +369,96 @@ def _message(line: bytes) -> dict[str, Any]:
     return message if isinstance(message, dict) else {}
 
 
-# After an update, the region's process is still the earlier release's: it is replaced.
-#
-# A region keeps the list of the releases that have run on its home, by the digest of the code that its process runs.
-# That list decides what happens to another release's region:
-#
-#     this release is the last one    it is this release's own region: nothing is done
-#     this release is not on it       this one is newer: it ends the process, and resumes the clusters
-#     this release is on it           the other one is newer: it stays, and a message says how to change that
-#
-# So a release takes over by itself only once. Two checkouts that share a home don't keep ending each other's region,
-# and only `aurora-lab stop` and `aurora-lab start` bring back an older release.
+class ReleaseAge(Enum):
+    """How a running region's release compares with this one.
 
-LATER = (
-    "This region runs with another aurora-lab, which came after this one. "
-    "To run it with this one, use `aurora-lab stop` and then `aurora-lab start`."
-)
+    After an update, the region's process still runs the earlier release. Each region keeps a list of the releases
+    that have run on its home, identified by the digest of their code. This release's position in it decides:
 
+        last in the list    SAME: nothing is done
+        not in the list     EARLIER: this release stops the process and resumes the clusters
+        elsewhere in it     LATER: the region keeps running, and a message says how to change that
 
-class Age(Enum):
-    """Which release a region belongs to, compared with this one."""
+    So a release takes over automatically only once. Two checkouts that share a home don't keep stopping each other's
+    region, and only `aurora-lab stop` and `aurora-lab start` bring back an older release.
+    """
 
-    OURS = auto()
+    SAME = auto()
     EARLIER = auto()
     LATER = auto()
 
 
 @dataclass(frozen=True, slots=True)
-class Found:
-    """A region that runs."""
+class RunningRegion:
+    """The facts that decide whether and how a running region is replaced."""
 
     info: RegionInfo
-    age: Age
+    age: ReleaseAge
     scale: float
     connections: int
-    """Clients that are connected to its databases now."""
+    """The number of clients connected to its databases."""
 
     @property
-    def sentence(self) -> str:
-        """The message that the region is replaced."""
-        also = f" Open connections to it end ({self.connections})." if self.connections else ""
+    def upgrade_message(self) -> str:
+        """The notice that the region's process is being replaced."""
+        warning = f" Open connections to it end ({self.connections})." if self.connections else ""
         return (
             "aurora-lab has been updated: the region's process is replaced by a new one, "
-            f"and its clusters and their data go on.{also}"
+            f"and its clusters and their data go on.{warning}"
         )
 
 
-def find(home: Home) -> Found | None:
-    """The region that runs on this home and answers, or None."""
-    seen = last_seen(home)
-    if seen is None:
+def inspect_running_region(home: Home) -> RunningRegion | None:
+    """Return the release, clock scale and connection count of the region on this home, or None if none runs."""
+    result = find_region_with_status(home)
+    if result is None:
         return None
-    info, state = seen
-    return Found(info, _age(info, state), float(state.get("scale") or 0), _connections(state))
+    info, status = result
+    return RunningRegion(
+        info, _compare_release(info, status), float(status.get("scale") or 0), _count_connections(status)
+    )
 
 
-def replace(home: Home, progress: Progress = lambda _step: None) -> RegionInfo:
-    """Replace the region of an earlier release by this one's, with the same runtime and clock speed.
+def upgrade_region(home: Home, progress: ProgressCallback = lambda _step: None) -> RegionInfo:
+    """Restart a region of an earlier release with this one, keeping its runtime and clock scale.
 
-    Returns the region that runs then: other processes may be doing the same. Raises RegionError.
+    Return the region that runs afterwards, which another process may have started. Raise RegionError.
     """
     try:
-        with FileLock(home.folder / "update.lock", timeout=START_SECONDS + STOP_SECONDS):
-            found = find(home)
-            if found is None:
-                return start(home, progress=progress)
-            if found.age is Age.EARLIER:
+        with FileLock(home.folder / "update.lock", timeout=START_STALL_SECONDS + STOP_TIMEOUT_SECONDS):
+            region = inspect_running_region(home)
+            if region is None:
+                return start_region(home, progress=progress)
+            if region.age is ReleaseAge.EARLIER:
                 progress("ending the region of the earlier release")
-                stop(home)
-                return start(home, found.info.runtime, found.scale, progress)
-            return found.info
+                stop_region(home)
+                return start_region(home, region.info.runtime, region.scale, progress)
+            return region.info
     except Timeout as error:
         raise RegionError(
-            f"Somebody else has been replacing the region for too long; {home.log} says why."
+            f"Timed out waiting for another process that is upgrading the region; {home.log} says why."
         ) from error
 
 
-def _age(info: RegionInfo, state: dict[str, Any]) -> Age:
-    ran = state.get("releases") or []
-    # A region can't be ended without its token (in a graded notebook), nor name its release with a problem.
-    if not info.token or not state or ran[-1:] == [code()]:
-        return Age.OURS
-    return Age.LATER if code() in ran else Age.EARLIER
+def _compare_release(info: RegionInfo, status: dict[str, Any]) -> ReleaseAge:
+    releases = status.get("releases") or []
+    # Without its token (in a graded notebook) a region can't be stopped, and an unhealthy one reports no release.
+    if not info.token or not status or releases[-1:] == [code()]:
+        return ReleaseAge.SAME
+    return ReleaseAge.LATER if code() in releases else ReleaseAge.EARLIER
 
 
-def _connections(state: dict[str, Any]) -> int:
-    clusters = state.get("clusters") or []
+def _count_connections(status: dict[str, Any]) -> int:
+    clusters = status.get("clusters") or []
     servers = [item for cluster in clusters for item in cluster.get("instances") or []]
-    return sum(int(item.get("connections") or 0) for item in [*servers, *(state.get("databases") or [])])
+    return sum(int(item.get("connections") or 0) for item in [*servers, *(status.get("databases") or [])])
 
 
-def endpoint_addresses(home: Home, seconds: float = 60.0) -> dict[str, str]:
-    """Addresses by host name, in all of the lab's Regions. Waits for `seconds`. Raises RegionError."""
-    return dict(ask(home, "names", seconds=seconds)["names"])
+def endpoint_ip_addresses(home: Home, seconds: float = 60.0) -> dict[str, str]:
+    """Map the endpoints of all the lab's Regions to IP addresses. `seconds` is the timeout. Raise RegionError."""
+    return dict(call_lab_api(home, "names", seconds=seconds)["names"])
 
 
-def endpoint_doors(home: Home) -> dict[str, tuple[str, int]]:
-    """By host name, the address and port for clients that can't look it up. Raises RegionError."""
-    return {name: (address, port) for name, (address, port) in ask(home, "names")["doors"].items()}
+def endpoint_socket_addresses(home: Home) -> dict[str, tuple[str, int]]:
+    """Map each endpoint to an IP address and port, for clients that can't resolve its name. Raise RegionError."""
+    return {name: (address, port) for name, (address, port) in call_lab_api(home, "names")["doors"].items()}

@@ -1,6 +1,6 @@
-"""The environment that points AWS clients, libpq and the shell to the region, and the way back.
+"""Computes the environment variables that point AWS clients, libpq and the shell at the region, and undoes them.
 
-`Home.environment` has the region's address, and `runtime/environment.py` says which of the user's own settings stay.
+`Home.environment` has the region's address, and `runtime/environment.py` says which of the user's settings are kept.
 This module combines the two, and puts the lab's programs on the PATH.
 """
 
@@ -15,8 +15,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.emulator.client.aws_cli import leads_here
-from aurora_lab.emulator.client.launchers import lab_folders
+from aurora_lab.emulator.client.aws_cli import has_only_local_endpoints
+from aurora_lab.emulator.client.launchers import lab_bin_folders
 from aurora_lab.emulator.controlplane.home import DEFAULT_REGION, DUMMY_KEY, Home, RegionInfo
 from aurora_lab.emulator.runtime.environment import (
     LOOPBACK_HOSTS,
@@ -29,9 +29,9 @@ from aurora_lab.emulator.runtime.environment import (
     notebook_variables,
 )
 
-SAVED = "AURORA_LAB_SAVED"
-"""The variable that keeps the user's own values, for `--unset` and for credential helpers."""
-SECRETS = (
+SAVED_VARIABLE = "AURORA_LAB_SAVED"
+"""The variable that stores the user's original values, for `--unset` and for credential helpers."""
+SECRET_PREFIXES = (
     "AWS_ACCESS_KEY_ID",
     "AWS_SECRET_",
     "AWS_SESSION_TOKEN",
@@ -39,168 +39,174 @@ SECRETS = (
     "AWS_BEARER_TOKEN_",
     "AWS_CONTAINER_AUTHORIZATION_TOKEN",
 )
-"""How the names of variables begin that are saved only in the user's own shell."""
-STAY = {
+"""Variables with these prefixes are saved only in the user's shell."""
+AWS_ISOLATION_SETTINGS = {
     # Requests to some S3 access points, and those with a host prefix, ignore the endpoint that was set.
     "AWS_S3_DISABLE_MULTIREGION_ACCESS_POINTS": "true",
     "AWS_DISABLE_HOST_PREFIX_INJECTION": "true",
 }
 """Further settings that keep AWS clients in the lab."""
-NODE_CA = "NODE_EXTRA_CA_CERTS"
-"""Names a file of authorities that Node.js trusts besides its own list, which lacks the region's."""
-ACTIVATED = ("VIRTUAL_ENV", "CONDA_PREFIX")
-"""They name the Python environment that somebody has activated."""
-NO_REGION = RegionInfo(0, 1, "127.0.0.1", 1, "", DEFAULT_REGION, "")
+NODE_CA_VARIABLE = "NODE_EXTRA_CA_CERTS"
+"""Names a file of CAs that Node.js trusts in addition to its built-in list, which lacks the region's."""
+ACTIVE_ENV_VARIABLES = ("VIRTUAL_ENV", "CONDA_PREFIX")
+"""The variables that name an activated Python environment."""
+UNREACHABLE_REGION = RegionInfo(0, 1, "127.0.0.1", 1, "", DEFAULT_REGION, "")
 """Nothing listens on port 1, and only root could."""
 OFFLINE_PROGRAMS = Path(__file__).with_name("offline")
-"""`aws`, `psql`, `mysql` and `mysqldump`, which say that the kernel isn't connected yet."""
+"""Stubs of `aws`, `psql`, `mysql` and `mysqldump` that report that the kernel isn't connected yet."""
 
 
 @dataclass(frozen=True, slots=True)
-class Change:
+class EnvironmentChange:
     """The variables that a process or a shell has to set (`values`) and to remove (`unset`)."""
 
     values: Mapping[str, str]
     unset: tuple[str, ...] = ()
 
     def apply(self, environment: Mapping[str, str]) -> dict[str, str]:
-        """`environment` with the change made."""
-        kept = {name: value for name, value in environment.items() if name not in self.unset}
-        return {**kept, **self.values}
+        """Return a copy of `environment` with the change applied."""
+        remaining = {name: value for name, value in environment.items() if name not in self.unset}
+        return {**remaining, **self.values}
 
 
 def program_folders(tools: Path | None) -> list[str]:
-    """The folders with `aurora-lab`, `aws` and Python, then the one with `psql` (`tools`)."""
-    return list(dict.fromkeys([*lab_folders(), *([str(tools)] if tools else [])]))
+    """Return the folders with `aurora-lab`, `aws` and Python, then `tools`, which has `psql`."""
+    return list(dict.fromkeys([*lab_bin_folders(), *([str(tools)] if tools else [])]))
 
 
-def enter(
+def activation_change(
     home: Home,
     info: RegionInfo,
     tools: Path | None,
     environ: Mapping[str, str],
-    remember: bool = True,
+    save_secrets: bool = True,
     *,
     audience: Audience = Audience.SHELL,
-) -> Change:
-    """The change that points a process with the environment `environ` to the region.
+) -> EnvironmentChange:
+    """Return the change that points a process with the environment `environ` at the region.
 
-    `tools` is the folder with the PostgreSQL client programs. The earlier values stay in the environment, for `leave`.
-    Without `remember`, the keys of a real account aren't among them.
+    `tools` is the folder with the PostgreSQL client programs. The previous values are saved in the environment for
+    `deactivation_change`, but a real account's keys only with `save_secrets`.
     """
-    values = {**home.environment(info), **STAY, **no_proxy_for_loopback(environ)}
-    if NODE_CA not in environ or _names_ca(home, environ):
-        values[NODE_CA] = str(home.ca_file)
+    values = {**home.environment(info), **AWS_ISOLATION_SETTINGS, **no_proxy_for_loopback(environ)}
+    if NODE_CA_VARIABLE not in environ or _node_uses_rds_bundle(home, environ):
+        values[NODE_CA_VARIABLE] = str(home.ca_file)
     if audience is Audience.NOTEBOOK:
         values |= notebook_variables(environ)
     folders = [str(home.programs), *program_folders(tools)]
     if audience is Audience.PROGRAM:
-        path = list(dict.fromkeys([folders[0], *_programs_path(environ), *folders]))
+        path = list(dict.fromkeys([folders[0], *_program_path(environ), *folders]))
     else:
-        path = [*folders, *_users_path(environ)]
+        path = [*folders, *_user_path(environ)]
     dropped = [name for name in environ if is_variable_dropped(name, audience)]
-    return _change(environ, {**values, "PATH": os.pathsep.join(path)}, dropped, folders, remember)
+    return _reversible_change(
+        environ, {**values, "PATH": os.pathsep.join(path)}, dropped, folders, save_secrets
+    )
 
 
-def for_notebook(environ: Mapping[str, str]) -> Change:
-    """The change for a kernel that `is_connected` already. It keeps the database login that it was given."""
+def notebook_change(environ: Mapping[str, str]) -> EnvironmentChange:
+    """Return the change for a kernel that is already connected. Its database login is kept."""
     dropped = [
         name for name in environ if is_aws_redirect(name) or is_preference(name) or name == "PGOPTIONS"
     ]
-    return _change(environ, notebook_variables(environ), dropped, _read_saved(environ).get("path", []), False)
+    return _reversible_change(
+        environ, notebook_variables(environ), dropped, _read_saved(environ).get("path", []), False
+    )
 
 
-def offline(environ: Mapping[str, str]) -> Change:
-    """The change for a kernel that has no region yet: its clients reach nothing, least of all the user's account."""
+def offline_change(environ: Mapping[str, str]) -> EnvironmentChange:
+    """Return the change for a kernel without a region, so that its clients can't reach the user's AWS account."""
     values = {
-        **Home(Path(MISSING_FILE)).environment(NO_REGION),
-        **STAY,
+        **Home(Path(MISSING_FILE)).environment(UNREACHABLE_REGION),
+        **AWS_ISOLATION_SETTINGS,
         **no_proxy_for_loopback(environ),
         **notebook_variables(environ),
-        # botocore's error shows the address.
-        "AWS_ENDPOINT_URL": f"{NO_REGION.url}/run-the-first-cell-of-the-lesson",
+        # botocore prints the URL in its error, so the path serves as a hint.
+        "AWS_ENDPOINT_URL": f"{UNREACHABLE_REGION.url}/run-the-first-cell-of-the-lesson",
         "AWS_MAX_ATTEMPTS": "1",
-        "PATH": os.pathsep.join([str(OFFLINE_PROGRAMS), *_users_path(environ)]),
+        "PATH": os.pathsep.join([str(OFFLINE_PROGRAMS), *_user_path(environ)]),
     }
     del values["AURORA_LAB_HOME"]
     if "AURORA_LAB_HOME" in environ:
         values["AURORA_LAB_HOME"] = environ["AURORA_LAB_HOME"]
     dropped = [name for name in environ if is_variable_dropped(name, Audience.NOTEBOOK)]
-    return _change(environ, values, dropped, [str(OFFLINE_PROGRAMS)], False)
+    return _reversible_change(environ, values, dropped, [str(OFFLINE_PROGRAMS)], False)
 
 
-def inside(environ: Mapping[str, str]) -> bool:
-    """Whether the lab has changed `environ`."""
-    return SAVED in environ or environ.get("AWS_ACCESS_KEY_ID") == DUMMY_KEY
+def is_lab_environment(environ: Mapping[str, str]) -> bool:
+    """Return whether the lab has changed `environ`."""
+    return SAVED_VARIABLE in environ or environ.get("AWS_ACCESS_KEY_ID") == DUMMY_KEY
 
 
-def is_connected(environ: Mapping[str, str]) -> bool:
-    """Whether AWS clients in `environ` have the lab's keys, and an address on this machine."""
+def is_connected_to_region(environ: Mapping[str, str]) -> bool:
+    """Return whether AWS clients in `environ` have the lab's keys and an endpoint on this machine."""
     endpoint = {"AWS_ENDPOINT_URL": environ.get("AWS_ENDPOINT_URL", "")}
-    return environ.get("AWS_ACCESS_KEY_ID") == DUMMY_KEY and leads_here(endpoint)
+    return environ.get("AWS_ACCESS_KEY_ID") == DUMMY_KEY and has_only_local_endpoints(endpoint)
 
 
-def leave(home: Home, tools: Path | None, environ: Mapping[str, str]) -> Change:
-    """The change that undoes `enter` and restores earlier values; empty if `environ` points to no region."""
-    if not inside(environ):
-        return Change({})
+def deactivation_change(home: Home, tools: Path | None, environ: Mapping[str, str]) -> EnvironmentChange:
+    """Return the change that undoes `activation_change`. It is empty if the lab hasn't changed `environ`."""
+    if not is_lab_environment(environ):
+        return EnvironmentChange({})
     saved = _read_saved(environ)
-    path = _without(_shells_path(environ), saved.get("path", program_folders(tools)))
-    earlier = {str(name): str(value) for name, value in saved.get("variables", {}).items()}
-    names = {SAVED, *_connection_variables(), *saved.get("added", [])}
+    path = _remove_folders(_shell_path(environ), saved.get("path", program_folders(tools)))
+    previous = {str(name): str(value) for name, value in saved.get("variables", {}).items()}
+    names = {SAVED_VARIABLE, *_connection_variables(), *saved.get("added", [])}
     if "NO_PROXY" in environ and all(host in _split(environ["NO_PROXY"], ",") for host in LOOPBACK_HOSTS):
         names |= {"NO_PROXY", "no_proxy"}
-    if _names_ca(home, environ):
-        names.add(NODE_CA)
-    unset = tuple(sorted(name for name in names if name in environ and name not in earlier))
-    return Change({**earlier, "PATH": os.pathsep.join(path)}, unset)
+    if _node_uses_rds_bundle(home, environ):
+        names.add(NODE_CA_VARIABLE)
+    unset = tuple(sorted(name for name in names if name in environ and name not in previous))
+    return EnvironmentChange({**previous, "PATH": os.pathsep.join(path)}, unset)
 
 
 def user_environment(environ: Mapping[str, str]) -> dict[str, str]:
-    """`environ` as it was before the lab changed it; in a kernel, without the keys that the user's shell had."""
-    return leave(Home(Path(MISSING_FILE)), None, environ).apply(environ)
+    """Return `environ` as it was before the lab changed it. In a kernel, it lacks the user's AWS keys."""
+    return deactivation_change(Home(Path(MISSING_FILE)), None, environ).apply(environ)
 
 
-def find(program: str, environ: Mapping[str, str]) -> str | None:
-    """The path of a program on the PATH of `environ`."""
+def find_program(program: str, environ: Mapping[str, str]) -> str | None:
+    """Return the path of a program on the PATH of `environ`, or None."""
     return shutil.which(program, path=environ.get("PATH", ""))
 
 
-def _change(
+def _reversible_change(
     environ: Mapping[str, str],
     values: Mapping[str, str],
     dropped: Iterable[str],
     folders: list[str],
-    secrets: bool,
-) -> Change:
-    """A change that also saves the user's values of what it touches, and the `folders` that it puts on the PATH."""
+    save_secrets: bool,
+) -> EnvironmentChange:
+    """Build a change that also saves the user's original values, and which `folders` it adds to the PATH."""
     unset = tuple(name for name in dropped if name not in values)
-    before, users = _read_saved(environ), user_environment(environ)
-    touched = {*values, *unset, *before.get("variables", {}), *before.get("added", [])} - {"PATH"}
+    already_saved, original = _read_saved(environ), user_environment(environ)
+    touched = {*values, *unset, *already_saved.get("variables", {}), *already_saved.get("added", [])} - {
+        "PATH"
+    }
     saved = {
         "variables": {
-            name: users[name]
+            name: original[name]
             for name in touched
-            if name in users and (secrets or not name.startswith(SECRETS))
+            if name in original and (save_secrets or not name.startswith(SECRET_PREFIXES))
         },
-        "added": sorted(touched - {*users, *_connection_variables()}),
+        "added": sorted(touched - {*original, *_connection_variables()}),
         "path": folders,
     }
-    return Change({**values, SAVED: json.dumps(saved, sort_keys=True)}, unset)
+    return EnvironmentChange({**values, SAVED_VARIABLE: json.dumps(saved, sort_keys=True)}, unset)
 
 
 def _connection_variables() -> set[str]:
-    """What every release has set in a connected shell."""
-    return {*STAY, *Home(Path(MISSING_FILE)).environment(NO_REGION)}
+    """Return the variables that every release sets in a connected shell."""
+    return {*AWS_ISOLATION_SETTINGS, *Home(Path(MISSING_FILE)).environment(UNREACHABLE_REGION)}
 
 
-def _names_ca(home: Home, environ: Mapping[str, str]) -> bool:
-    """Whether Node.js trusts a region's CA bundle, or AWS's of that name. A company proxy's stays."""
-    return Path(environ.get(NODE_CA, "")).name == home.ca_file.name
+def _node_uses_rds_bundle(home: Home, environ: Mapping[str, str]) -> bool:
+    """Return whether Node.js is set to trust a region's or AWS's CA bundle, rather than a company proxy's."""
+    return Path(environ.get(NODE_CA_VARIABLE, "")).name == home.ca_file.name
 
 
-def _shells_path(environ: Mapping[str, str]) -> list[str]:
-    """The PATH of the shell: `uv run` puts a folder in front that only its child process sees."""
+def _shell_path(environ: Mapping[str, str]) -> list[str]:
+    """Return the shell's PATH, without the folder that `uv run` prepends for its child process."""
     path = _split(environ.get("PATH", ""))
     expected = [program_folders(None)[0], *_read_saved(environ).get("path", [])[:1]]
     if "UV" in environ and path[: len(expected)] == expected:
@@ -208,35 +214,35 @@ def _shells_path(environ: Mapping[str, str]) -> list[str]:
     return path
 
 
-def _users_path(environ: Mapping[str, str]) -> list[str]:
-    """The PATH of the shell, without the folders that the lab has added."""
-    return _without(_shells_path(environ), _read_saved(environ).get("path", []))
+def _user_path(environ: Mapping[str, str]) -> list[str]:
+    """Return the shell's PATH, without the folders that the lab has added."""
+    return _remove_folders(_shell_path(environ), _read_saved(environ).get("path", []))
 
 
-def _programs_path(environ: Mapping[str, str]) -> list[str]:
-    """The PATH on which the user's program finds the `python` that the user means."""
+def _program_path(environ: Mapping[str, str]) -> list[str]:
+    """Return the PATH for a user's program, ordered so that it finds the user's `python`."""
     # `uv run` activates the project's environment for its children. `uvx` only adds the tool's folder.
     path = (
-        _split(environ.get("PATH", "")) if environ.get("VIRTUAL_ENV") == sys.prefix else _shells_path(environ)
+        _split(environ.get("PATH", "")) if environ.get("VIRTUAL_ENV") == sys.prefix else _shell_path(environ)
     )
     # `aurora-lab env` puts the lab's Python before that of an environment which was activated earlier.
-    activated = [str(Path(environ[name], "bin")) for name in ACTIVATED if environ.get(name)][:1]
-    place = next((place for place, folder in enumerate(path) if folder in lab_folders()), len(path))
-    return [*path[:place], *activated, *path[place:]]
+    activated = [str(Path(environ[name], "bin")) for name in ACTIVE_ENV_VARIABLES if environ.get(name)][:1]
+    index = next((index for index, folder in enumerate(path) if folder in lab_bin_folders()), len(path))
+    return [*path[:index], *activated, *path[index:]]
 
 
-def _without(path: list[str], folders: Iterable[str]) -> list[str]:
-    """`path` without the first occurrence of each folder: a later one was there before ours."""
-    left = list(path)
+def _remove_folders(path: list[str], folders: Iterable[str]) -> list[str]:
+    """Return `path` without the first occurrence of each folder. A later occurrence is the user's."""
+    remaining = list(path)
     for folder in folders:
-        if folder in left:
-            left.remove(folder)
-    return left
+        if folder in remaining:
+            remaining.remove(folder)
+    return remaining
 
 
 def _read_saved(environ: Mapping[str, str]) -> dict[str, Any]:
     try:
-        saved = json.loads(environ.get(SAVED, "{}"))
+        saved = json.loads(environ.get(SAVED_VARIABLE, "{}"))
     except ValueError:
         return {}
     return saved if isinstance(saved, dict) else {}

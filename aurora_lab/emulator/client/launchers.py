@@ -1,10 +1,10 @@
-"""The programs `aws`, `mysql` and `mysqldump` of connected shells: launchers in the home, first on the PATH.
+"""Writes launcher scripts for `aws`, `mysql` and `mysqldump` into the home. They are first on a lab shell's PATH.
 
-`aws` is the learner's own if it is version 2. The lab comes with version 1, which has no new commands, such as
-`aws rds create-branch`, and needs a plugin to stay in the lab. The folder of the learner's `aws` may have a `python`
-and a `psql`, too, which must not come before the lab's: hence a launcher.
+`aws` runs the learner's AWS CLI if that is version 2. The lab ships version 1, which lacks newer commands such as
+`aws rds create-branch`, and needs a plugin to stay in the lab. A launcher is needed because the folder of the
+learner's `aws` may also have a `python` and a `psql`, which must not come before the lab's.
 
-MySQL's programs can't find the region's endpoints by themselves (`testing/mysql_client.py`).
+MySQL's programs can't resolve the region's endpoints by themselves (see `testing/mysql_client.py`).
 """
 
 from __future__ import annotations
@@ -27,24 +27,24 @@ from aurora_lab.emulator.runtime.environment import PYTHON_COMMAND, internal_env
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
 from aurora_lab.emulator.runtime.timeouts import wait_until
 
-PROGRAMS = ("mysql", "mysqldump")
-CLIENT = "aurora_lab.testing.mysql_client"
-SINCE = (2, 13)
-"""The first version 2 that follows AWS_ENDPOINT_URL: with earlier ones, commands would reach real AWS."""
-PATIENCE = 20.0
-"""Seconds in which a program has to say its version, on a quiet machine."""
-KNOWN = "versions.json"
+MYSQL_PROGRAMS = ("mysql", "mysqldump")
+MYSQL_CLIENT_MODULE = "aurora_lab.testing.mysql_client"
+MIN_AWS_CLI_VERSION = (2, 13)
+"""The first version 2 that honors AWS_ENDPOINT_URL. With earlier ones, commands would reach real AWS."""
+VERSION_TIMEOUT_SECONDS = 20.0
+"""How long `aws --version` may take on an idle machine."""
+VERSION_CACHE_NAME = "versions.json"
 AWS_CLI_PLUGIN = "aurora_lab.emulator.client.aws_cli"
-PLUGINS = f"""\
+PLUGINS_SECTION = f"""\
 [plugins]
 # Keeps version 1 of the AWS CLI in the lab. One of another Python cannot load it, and would call AWS without it.
 aurora_lab = {AWS_CLI_PLUGIN}
 """
-FORMER_PLUGIN = re.compile(
+LEGACY_PLUGIN_ENTRY = re.compile(
     r"^(# Keeps version 1 .*\n)?aurora_lab *= *aurora_lab\.region\.aws_cli\b.*\n?", re.MULTILINE
 )
-"""What earlier releases wrote. With the same key twice, no AWS client reads the file."""
-PROFILE = f"""\
+"""The entry that earlier releases wrote. It must go, because no AWS client reads a file with a duplicate key."""
+DEFAULT_PROFILE_SECTION = f"""\
 [default]
 # For programs that name this profile: with a profile, they take no keys from the environment.
 aws_access_key_id = {DUMMY_KEY}
@@ -52,96 +52,102 @@ aws_secret_access_key = {DUMMY_SECRET}
 """
 
 
-def lead_aws_cli(home: Home, info: RegionInfo, environ: Mapping[str, str]) -> None:
-    """Choose the AWS CLI of lab shells: the first version 2 on the PATH of `environ`, otherwise the lab's own.
+def configure_shell_clients(home: Home, info: RegionInfo, environ: Mapping[str, str]) -> None:
+    """Write the launchers and the AWS config file for lab shells. Raise OSError.
 
-    Make version 1 load our plugin, without which it calls AWS for some services and Regions, and put the lab's
-    keys into the default profile. Both are in the lab's own AWS config file, which keeps a learner's other
-    settings.
+    `aws` becomes the first version 2 on the PATH of `environ`, or else the lab's version 1. The config file makes
+    version 1 load our plugin, without which it calls AWS for some services and Regions, and has the lab's keys in its
+    default profile. The learner's other settings in that file are kept.
 
-    If the home isn't this user's, its owner, who started the region, has already done all that. Raises OSError.
+    Do nothing if the home belongs to another user, who has done all this when starting the region.
     """
     file = Path(home.environment(info)["AWS_CONFIG_FILE"])
     with suppress(PermissionError):
-        lead_to_aws_cli(home.programs, environ)
-        lead_to_mysql(home.programs)
-        before = file.read_text(encoding="utf-8") if file.exists() else ""
-        text = FORMER_PLUGIN.sub("", before)
-        for header, mark, lines in (
-            ("[plugins]", AWS_CLI_PLUGIN, PLUGINS),
-            ("[default]", "aws_access_key_id", PROFILE),
+        update_aws_launcher(home.programs, environ)
+        write_mysql_launchers(home.programs)
+        old_text = file.read_text(encoding="utf-8") if file.exists() else ""
+        text = LEGACY_PLUGIN_ENTRY.sub("", old_text)
+        for header, marker, lines in (
+            ("[plugins]", AWS_CLI_PLUGIN, PLUGINS_SECTION),
+            ("[default]", "aws_access_key_id", DEFAULT_PROFILE_SECTION),
         ):
-            text = text if mark in text else _with_section(text, header, lines)
-        if text != before:
-            new = file.with_name(f"{file.name}.{os.getpid()}")
-            new.write_text(text, encoding="utf-8")
-            new.replace(file)
+            text = text if marker in text else _merge_section(text, header, lines)
+        if text != old_text:
+            temporary = file.with_name(f"{file.name}.{os.getpid()}")
+            temporary.write_text(text, encoding="utf-8")
+            temporary.replace(file)
 
 
-def _with_section(text: str, header: str, lines: str) -> str:
-    """A settings file with `lines` in their section; the first of them is its header."""
+def _merge_section(text: str, header: str, lines: str) -> str:
+    """Return a config file's text with `lines` added to their section. `lines` begins with the header."""
     pattern = rf"^{re.escape(header)}[^\S\n]*\n?"
-    with_it, found = re.subn(pattern, lambda _: lines, text, count=1, flags=re.MULTILINE)
-    return with_it if found else f"{text.rstrip()}\n\n{lines}".lstrip()
+    merged, count = re.subn(pattern, lambda _: lines, text, count=1, flags=re.MULTILINE)
+    return merged if count else f"{text.rstrip()}\n\n{lines}".lstrip()
 
 
-def lead_to_mysql(folder: Path) -> None:
-    """Write the launchers into a folder that exists. Raises OSError."""
-    from aurora_lab.emulator.runtime.mysql.binaries import is_installed  # noqa: PLC0415 - few commands come here
+def write_mysql_launchers(folder: Path) -> None:
+    """Write the launchers into an existing folder, if MySQL is installed. Raise OSError."""
+    from aurora_lab.emulator.runtime.mysql.binaries import is_installed  # noqa: PLC0415 - few commands need it
 
     if not is_installed(DEFAULT_VERSION):
         return
-    for program in PROGRAMS:
-        command = shlex.join([*PYTHON_COMMAND, "-m", CLIENT, program])
+    for program in MYSQL_PROGRAMS:
+        command = shlex.join([*PYTHON_COMMAND, "-m", MYSQL_CLIENT_MODULE, program])
         _write_script(folder / program, f'exec {command} "$@"\n')
 
 
-def lab_folders() -> list[str]:
-    """The folders with `aurora-lab`, the lab's `aws` and Python."""
+def lab_bin_folders() -> list[str]:
+    """Return the folders that contain `aurora-lab`, the lab's `aws` and Python."""
     folders = (Path(sysconfig.get_path("scripts")), Path(sys.executable).parent)
     return list(dict.fromkeys(str(folder) for folder in folders))
 
 
-def find_aws_cli(environ: Mapping[str, str], known: Path | None = None) -> str | None:
-    """The first `aws` on the PATH that is version 2 and stays in the lab.
+def find_aws_cli(environ: Mapping[str, str], cache_file: Path | None = None) -> str | None:
+    """Return the first `aws` on the PATH that is version 2 and honors AWS_ENDPOINT_URL, or None.
 
-    The file `known` remembers versions: a program takes half a second to say its own.
+    `cache_file` caches versions, because `aws --version` takes half a second.
     """
-    ours = lab_folders()
+    lab_bins = lab_bin_folders()
     for folder in os.get_exec_path(environ):
         program = (
-            shutil.which("aws", path=folder) if Path(folder).is_absolute() and folder not in ours else None
+            shutil.which("aws", path=folder)
+            if Path(folder).is_absolute() and folder not in lab_bins
+            else None
         )
-        if program and _is_aws_own(program) and _remembered(program, known) >= SINCE:
+        if (
+            program
+            and _is_unwrapped_cli(program)
+            and _cached_version(program, cache_file) >= MIN_AWS_CLI_VERSION
+        ):
             return program
     return None
 
 
-def lead_to_aws_cli(folder: Path, environ: Mapping[str, str]) -> None:
-    """Make `folder/aws` the learner's version 2, or remove it if there is none. Raises OSError.
+def update_aws_launcher(folder: Path, environ: Mapping[str, str]) -> None:
+    """Point `folder/aws` at the learner's version 2, or remove it if there is none. Raise OSError.
 
-    Other users of the region can't look into the folder: their shells go on to the lab's `aws`.
+    Other users of the region can't read the folder, so their shells fall back to the lab's `aws`.
     """
     folder.mkdir(mode=0o700, exist_ok=True)
     program = folder / "aws"
-    if found := find_aws_cli(environ, folder / KNOWN):
-        write(program, found)
+    if user_cli := find_aws_cli(environ, folder / VERSION_CACHE_NAME):
+        write_aws_launcher(program, user_cli)
     else:
         program.unlink(missing_ok=True)
 
 
-def write(program: Path, own: str) -> None:
-    """Write a program that runs the learner's `aws`, or the lab's once that one is gone. Raises OSError."""
-    first = shlex.quote(own)
-    text = f'[ -x {first} ] && exec {first} "$@"\n'
-    if lab := shutil.which("aws", path=os.pathsep.join(lab_folders())):
-        text += f'exec {shlex.quote(lab)} "$@"\n'
+def write_aws_launcher(program: Path, user_cli: str) -> None:
+    """Write a script that runs the learner's `aws`, or the lab's if that has been removed. Raise OSError."""
+    quoted = shlex.quote(user_cli)
+    text = f'[ -x {quoted} ] && exec {quoted} "$@"\n'
+    if lab_cli := shutil.which("aws", path=os.pathsep.join(lab_bin_folders())):
+        text += f'exec {shlex.quote(lab_cli)} "$@"\n'
     _write_script(program, text)
 
 
 @cache
-def version(program: str) -> tuple[int, ...]:
-    """The version of an `aws`; empty if it doesn't say one."""
+def aws_cli_version(program: str) -> tuple[int, ...]:
+    """Run `program --version`. Return an empty tuple if it reports no version."""
     try:
         process = subprocess.Popen(
             [program, "--version"],
@@ -155,18 +161,18 @@ def version(program: str) -> tuple[int, ...]:
     except OSError:
         return ()
     with process:
-        if not wait_until(lambda: process.poll() is not None, PATIENCE, poll_seconds=0.01):
+        if not wait_until(lambda: process.poll() is not None, VERSION_TIMEOUT_SECONDS, poll_seconds=0.01):
             process.kill()
             return ()
-        said = process.communicate()[0]
-    found = re.search(r"aws-cli/(\d+)\.(\d+)\.(\d+)", said)
-    return tuple(int(part) for part in found.groups()) if found else ()
+        output = process.communicate()[0]
+    match = re.search(r"aws-cli/(\d+)\.(\d+)\.(\d+)", output)
+    return tuple(int(part) for part in match.groups()) if match else ()
 
 
-def _is_aws_own(program: str) -> bool:
-    """Whether it can be AWS's program: a binary, or a script in Python.
+def _is_unwrapped_cli(program: str) -> bool:
+    """Return whether the program can be the AWS CLI itself, which is a binary or a Python script.
 
-    Shell scripts of that name set an account's keys or profile first, or choose among versions by the folder.
+    Shell scripts named `aws` are wrappers that set an account's keys or profile, or pick a version by directory.
     """
     try:
         with Path(program).open("rb") as file:
@@ -177,29 +183,29 @@ def _is_aws_own(program: str) -> bool:
     return not first.startswith(b"#!") or b"python" in first or second.startswith(b"'''exec'")
 
 
-def _remembered(program: str, known: Path | None) -> tuple[int, ...]:
-    if known is None:
-        return version(program)
-    facts = Path(program).stat()
-    name = f"{program} {facts.st_size} {facts.st_mtime_ns}"
+def _cached_version(program: str, cache_file: Path | None) -> tuple[int, ...]:
+    if cache_file is None:
+        return aws_cli_version(program)
+    stat = Path(program).stat()
+    key = f"{program} {stat.st_size} {stat.st_mtime_ns}"
     versions: dict[str, list[int]] = {}
     with suppress(OSError, ValueError):
-        versions = json.loads(known.read_text(encoding="utf-8"))
-    if name not in versions and (said := version(program)):
-        versions[name] = list(said)
-        _replace(known, json.dumps(versions), 0o644)
-    return tuple(versions.get(name, ()))
+        versions = json.loads(cache_file.read_text(encoding="utf-8"))
+    if key not in versions and (reported := aws_cli_version(program)):
+        versions[key] = list(reported)
+        _write_atomically(cache_file, json.dumps(versions), 0o644)
+    return tuple(versions.get(key, ()))
 
 
 def _write_script(file: Path, commands: str) -> None:
     text = f"#!/bin/sh\n# Written by aurora-lab.\n{commands}"
     if not file.exists() or file.read_text(encoding="utf-8") != text:
-        _replace(file, text, 0o755)
+        _write_atomically(file, text, 0o755)
 
 
-def _replace(file: Path, text: str, mode: int) -> None:
-    """Another process may read the file, or write it, too."""
-    new = file.with_name(f".{file.name}.{os.getpid()}")
-    new.write_text(text, encoding="utf-8")
-    new.chmod(mode)
-    new.replace(file)
+def _write_atomically(file: Path, text: str, mode: int) -> None:
+    """Other processes may be reading or writing the same file."""
+    temporary = file.with_name(f".{file.name}.{os.getpid()}")
+    temporary.write_text(text, encoding="utf-8")
+    temporary.chmod(mode)
+    temporary.replace(file)

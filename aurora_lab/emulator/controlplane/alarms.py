@@ -11,7 +11,7 @@ from datetime import UTC, datetime, timedelta
 from functools import cache
 from typing import Any, ClassVar, Final
 
-from aurora_lab.emulator.controlplane.api.models import partitions
+from aurora_lab.emulator.controlplane.api.models import load_partitions
 from aurora_lab.emulator.controlplane.autoscaling.keeper import FASTEST_SECONDS
 from aurora_lab.emulator.controlplane.notifications import Keeping, Notice, Notifications, note, plain, show
 from aurora_lab.emulator.controlplane.state.clock import LabClock
@@ -190,7 +190,7 @@ def state_notices(alarm: Any, before: str, region: str, account: str) -> list[No
 @cache
 def region_title(name: str) -> str:
     """A Region's name in AWS's texts, such as `US West (Oregon)`."""
-    for partition in partitions():
+    for partition in load_partitions():
         if name in partition["regions"]:
             return str(partition["regions"][name]["description"])
     return name

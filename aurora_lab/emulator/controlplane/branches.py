@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
 from typing import Any, ClassVar, cast
 
-from aurora_lab.emulator.controlplane.api.dispatch import RequestRules
 from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
 from aurora_lab.emulator.controlplane.clusters.documents import get_cluster, require_available
 from aurora_lab.emulator.controlplane.engines.known import engine_of
 from aurora_lab.emulator.controlplane.metadata.tags import tags_at_creation, tags_of
@@ -26,9 +26,9 @@ from aurora_lab.emulator.controlplane.resources.documents import (
 from aurora_lab.emulator.controlplane.resources.shapes import Tag
 from aurora_lab.emulator.controlplane.state.common import (
     Filters,
-    bad_combination,
-    bad_value,
     filtered,
+    invalid_parameter_combination,
+    invalid_parameter_value,
     parse_arn,
     public,
 )
@@ -223,13 +223,13 @@ class BranchActions(Actions):
         """Begin a branch of a cluster, or of another branch. Raises BranchQuotaExceededFault and others."""
         region = self.region
         if not NAME.fullmatch(BranchName):
-            raise bad_value(
+            raise invalid_parameter_value(
                 "BranchName must have 1 to 63 letters, digits or hyphens, and begin with a letter."
             )
         if SourceBranchName and TtlSeconds is not None:
-            raise bad_combination("TtlSeconds can't be specified with SourceBranchName.")
+            raise invalid_parameter_combination("TtlSeconds can't be specified with SourceBranchName.")
         if TtlSeconds is not None and TtlSeconds not in LIVES:
-            raise bad_value(f"TtlSeconds must be from {LIVES.start} to {LIVES.stop - 1}.")
+            raise invalid_parameter_value(f"TtlSeconds must be from {LIVES.start} to {LIVES.stop - 1}.")
         scaling = _scaling(ScalingConfiguration or {})
         with region.store.transaction():
             root = self._root(SourceDBClusterIdentifier)
@@ -267,7 +267,9 @@ class BranchActions(Actions):
         root = get_cluster(region, DBClusterIdentifier) if DBClusterIdentifier else None
         if BranchName is not None:
             if root is None and parse_arn(BranchName) is None:
-                raise bad_combination("BranchName needs DBClusterIdentifier, unless it's an ARN.")
+                raise invalid_parameter_combination(
+                    "BranchName needs DBClusterIdentifier, unless it's an ARN."
+                )
             found = [self._branch(root, BranchName)]
         else:
             found = region.store.all(BRANCH) if root is None else self._of(root)
@@ -364,9 +366,11 @@ def _scaling(asked: dict[str, Any]) -> Scaling:
     wanted = {"MaxCapacity": CAPACITY, "SecondsUntilAutoPause": PAUSE, **asked}
     least, most = CAPACITIES
     if not least <= wanted["MaxCapacity"] <= most or wanted["MaxCapacity"] * 2 % 1:
-        raise bad_value(f"MaxCapacity must be from {least:g} to {most:g}, in steps of 0.5.")
+        raise invalid_parameter_value(f"MaxCapacity must be from {least:g} to {most:g}, in steps of 0.5.")
     if wanted["SecondsUntilAutoPause"] not in PAUSES:
-        raise bad_value(f"SecondsUntilAutoPause must be from {PAUSES.start} to {PAUSES.stop - 1}.")
+        raise invalid_parameter_value(
+            f"SecondsUntilAutoPause must be from {PAUSES.start} to {PAUSES.stop - 1}."
+        )
     return cast(Scaling, wanted)
 
 
@@ -375,9 +379,9 @@ def _scaling(asked: dict[str, Any]) -> Scaling:
 PRODUCT = "Aurora"
 CREATE_BRANCH = RequestRules(
     "CreateBranch",
-    done="BranchName ScalingConfiguration SourceBranchName SourceDBClusterIdentifier Tags TtlSeconds",
+    applied="BranchName ScalingConfiguration SourceBranchName SourceDBClusterIdentifier Tags TtlSeconds",
 )
-DELETE_BRANCH = RequestRules("DeleteBranch", done="BranchName DBClusterIdentifier")
+DELETE_BRANCH = RequestRules("DeleteBranch", applied="BranchName DBClusterIdentifier")
 DESCRIBE_BRANCHES = RequestRules(
-    "DescribeBranches", done="BranchName DBClusterIdentifier Filters Marker MaxRecords"
+    "DescribeBranches", applied="BranchName DBClusterIdentifier Filters Marker MaxRecords"
 )

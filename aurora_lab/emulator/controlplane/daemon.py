@@ -38,8 +38,8 @@ from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTAN
 from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
 from aurora_lab.emulator.controlplane.store import StateError
 from aurora_lab.emulator.endpoints import peers
-from aurora_lab.emulator.endpoints.addresses import EVERYWHERE, LOOPBACK, Published
-from aurora_lab.emulator.endpoints.certificates import take_spare
+from aurora_lab.emulator.endpoints.addresses import ALL_INTERFACES, LOOPBACK, PublishedPorts
+from aurora_lab.emulator.endpoints.certificates import copy_shared_ca
 from aurora_lab.emulator.endpoints.router import PortTakenError
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerStartError, ToolError
 from aurora_lab.emulator.runtime.disk import is_disk_full_error
@@ -71,7 +71,7 @@ def main(arguments: list[str] | None = None) -> int:
     parser.add_argument("--publish", type=_endpoint, action="append", default=[], metavar="PORT=ENDPOINT")
     parser.add_argument("--owner", type=int, help="the process without which it ends, and removes its home")
     options = parser.parse_args(arguments)
-    published = Published(options.publish_api, dict(options.publish)) if options.publish_api else None
+    published = PublishedPorts(options.publish_api, dict(options.publish)) if options.publish_api else None
     home = Home(options.home.absolute())
     needed = _lives(options.owner) if options.owner else lambda: True
     os.umask(0o077)  # Most of the region's files contain passwords and keys.
@@ -128,7 +128,7 @@ def run(
     template_from: Path | None = None,
     *,
     short_lived: bool = False,
-    published: Published | None = None,
+    published: PublishedPorts | None = None,
     needed: Callable[[], bool] = lambda: True,
 ) -> None:
     """Lock the home, open the region, serve, and close it when told to, or when the home isn't its own.
@@ -153,7 +153,7 @@ def run(
             signal.signal(name, lambda *_: stopping.set())
         runtime.make_folder(home.data)
         if short_lived and templates is not None:
-            take_spare(templates, home.certificates)
+            copy_shared_ca(templates, home.certificates)
         region = Region(
             home,
             runtime,
@@ -190,22 +190,22 @@ def run(
 
 def _serve(region: Region, reason: str, stopping: threading.Event, stack: contextlib.ExitStack) -> RegionInfo:
     # Imported late: the clusters' servers start meanwhile.
-    from aurora_lab.emulator.controlplane.api.gate import Guests  # noqa: PLC0415
-    from aurora_lab.emulator.controlplane.api.server import HttpServer, serve  # noqa: PLC0415
+    from aurora_lab.emulator.controlplane.api.access_control import GuestList  # noqa: PLC0415
+    from aurora_lab.emulator.controlplane.api.server import HttpServer, start_http_server  # noqa: PLC0415
     from aurora_lab.emulator.controlplane.interfaces import Interfaces  # noqa: PLC0415
 
-    peers.admits = Guests(region.home.guests_file).user
+    peers.is_guest = GuestList(region.home.guests_file).allows_user
     interfaces = Interfaces(region, reason, version, stopping.set)
     if published := region.front.published:
         try:
-            server = HttpServer(interfaces.app, EVERYWHERE, published.api)
+            server = HttpServer(interfaces.app, ALL_INTERFACES, published.api)
         except OSError as error:
             raise PortTakenError(
                 f"The AWS API cannot listen on port {published.api} ({error.strerror}). End the program that has it."
             ) from error
     else:
         kept = region.store.get(REGION, "http") or {}
-        server = serve(interfaces.app, LOOPBACK, kept.get("port", 0))
+        server = start_http_server(interfaces.app, LOOPBACK, kept.get("port", 0))
     stack.callback(server.close)
     region.store.put(REGION, "http", {"port": server.port})
     remember(region.store)

@@ -133,7 +133,7 @@ class Home:
 
     @property
     def guests_file(self) -> Path:
-        """The file that lists the users whom the region answers besides its owner; see `api/gate.py`."""
+        """The file that lists the users whom the region answers besides its owner; see `api/access_control.py`."""
         return self.folder / "guests"
 
     def close_to_others(self) -> None:

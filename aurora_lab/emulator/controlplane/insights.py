@@ -15,7 +15,7 @@ from typing import Any
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
 from aurora_lab.emulator.controlplane.controllers.worker import worker_of_instance
 from aurora_lab.emulator.controlplane.engines.known import engine_of
-from aurora_lab.emulator.controlplane.pgwire.tokens import scan
+from aurora_lab.emulator.controlplane.pgwire.sql_lexer import tokenize_sql
 from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Instance, find_instance, server_of
 from aurora_lab.emulator.controlplane.state.part import Actions, WatchingPart
 from aurora_lab.emulator.controlplane.state.pauses import pause_state
@@ -81,7 +81,7 @@ def dimensions(row: tuple[str, ...]) -> Dimensions:
 def tokenized(sql: str) -> str:
     """A statement with a question mark for each literal."""
     pieces, end = [], 0
-    for token in scan(sql):
+    for token in tokenize_sql(sql):
         if token.kind == "string" or token.value[:1].isdigit():
             pieces += [sql[end : token.start], "?"]
             end = token.end

@@ -12,10 +12,13 @@ from pkgutil import resolve_name, walk_packages
 from typing import Any, Final
 
 from aurora_lab.emulator import controlplane as region
-from aurora_lab.emulator.controlplane.api.dispatch import RequestRules, method_name, pages_of
-from aurora_lab.emulator.controlplane.api.gate import Guests
+from aurora_lab.emulator.controlplane.api.access_control import GuestList
+from aurora_lab.emulator.controlplane.api.application import ApiApplication, LazyServiceMap
+from aurora_lab.emulator.controlplane.api.dispatch import provider_method_name
+from aurora_lab.emulator.controlplane.api.long_polling import LongPollSlots
 from aurora_lab.emulator.controlplane.api.models import service_model
-from aurora_lab.emulator.controlplane.api.server import Application, Holds, OnDemand
+from aurora_lab.emulator.controlplane.api.pagination import find_paginator
+from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
 from aurora_lab.emulator.controlplane.autoscaling.keeper import cloudwatch_alarms
 from aurora_lab.emulator.controlplane.clusters.requests import PRODUCT as AURORA
 from aurora_lab.emulator.controlplane.engines.mysql import AuroraMySql
@@ -39,7 +42,7 @@ _PROVIDERS: Final = {
     "pi": "insights:InsightsProvider",
     "resourcegroupstaggingapi": "tagging:TaggingProvider",
 }
-PROVIDERS: Final = OnDemand[type](
+PROVIDERS: Final = LazyServiceMap[type](
     _PROVIDERS, lambda name: resolve_name(f"{region.__name__}.{_PROVIDERS[name]}")
 )
 """The provider of each service, by botocore's name for the service. It is imported with its first request."""
@@ -54,12 +57,12 @@ class Interfaces:
         """`reason`: why this runtime was chosen. `stop` ends the lab."""
         self._regions = first.regions
         self._about = (reason, version, stop)
-        self._holds = Holds(HELD_ANSWERS)
-        self._guests = Guests(first.home.guests_file, short_names=first.front.published is not None)
+        self._holds = LongPollSlots(HELD_ANSWERS)
+        self._guests = GuestList(first.home.guests_file, allow_short_names=first.front.published is not None)
         self._moto = self._mount(first)
         self._lock = threading.Lock()
         self._lab = LabApi(first, *self._about, self._lab_of)
-        self._made: dict[str, tuple[Application, LabApi]] = {}
+        self._made: dict[str, tuple[ApiApplication, LabApi]] = {}
         self.app = self._application(first, self._moto, self._lab)
 
     def _mount(self, region: RegionState, beside: MotoMount | None = None) -> MotoMount:
@@ -77,20 +80,20 @@ class Interfaces:
         region.part(Notifications).reach(moto.opened)
         return moto
 
-    def _application(self, region: RegionState, moto: MotoMount, lab: LabApi) -> Application:
-        return Application(
-            OnDemand(PROVIDERS, lambda service: PROVIDERS[service](region)),
+    def _application(self, region: RegionState, moto: MotoMount, lab: LabApi) -> ApiApplication:
+        return ApiApplication(
+            LazyServiceMap(PROVIDERS, lambda service: PROVIDERS[service](region)),
             moto,
             lab,
             region=region.name,
             account=region.account,
-            holds=self._holds,
-            elsewhere=self._application_of,
-            down=partial(is_down, region),
+            long_poll_slots=self._holds,
+            find_region=self._application_of,
+            is_down=partial(is_down, region),
             guests=self._guests,
         )
 
-    def _application_of(self, name: str) -> Application | None:
+    def _application_of(self, name: str) -> ApiApplication | None:
         """A Region's application; opens the Region if the lab doesn't have it yet."""
         region = self._regions.open(name)
         return self._of(region)[0] if region is not None else None
@@ -99,7 +102,7 @@ class Interfaces:
         region = self._regions.get(name)
         return self._of(region)[1] if region is not None else None
 
-    def _of(self, region: RegionState) -> tuple[Application, LabApi]:
+    def _of(self, region: RegionState) -> tuple[ApiApplication, LabApi]:
         with self._lock:
             if region.name not in self._made:
                 lab = LabApi(region, *self._about)
@@ -144,7 +147,7 @@ class Decided:
 def operations(service: str) -> dict[str, bool]:
     """AWS's actions by name, and whether the region has each."""
     return {
-        name: hasattr(PROVIDERS[service], method_name(name))
+        name: hasattr(PROVIDERS[service], provider_method_name(name))
         for name in service_model(service).operation_names
     }
 
@@ -154,10 +157,10 @@ def members(service: str, operation: str) -> list[Decided]:
     found = [
         Decided(
             product,
-            table.done,
+            table.applied,
             table.recorded,
             table.refused,
-            {name: why for name, why in MYSQL_LACKS.items() if product == AURORA and name in table.done},
+            {name: why for name, why in MYSQL_LACKS.items() if product == AURORA and name in table.applied},
         )
         for product, table in _tables()
         if (table.service, table.operation) == (service, operation)
@@ -188,11 +191,13 @@ def _rules_in(names: Mapping[str, object]) -> Iterator[RequestRules]:
 
 def _by_signature(service: str, operation: str) -> Decided:
     """For an action without a table: its method acts on each parameter that it names; others are refused."""
-    parameters = inspect.signature(getattr(PROVIDERS[service], method_name(operation))).parameters.values()
+    parameters = inspect.signature(
+        getattr(PROVIDERS[service], provider_method_name(operation))
+    ).parameters.values()
     shape: Any = service_model(service).operation_model(operation).input_shape
     known = set(shape.members) if shape is not None else set()
-    pages = pages_of(service, operation)
-    named = {each.name for each in parameters} | ({pages.marker, pages.limit} if pages else set())
+    pages = find_paginator(service, operation)
+    named = {each.name for each in parameters} | ({pages.marker_param, pages.limit_param} if pages else set())
     if any(each.kind is each.VAR_KEYWORD for each in parameters):
         named = known
     missing = dict.fromkeys(sorted(known - named), "it is not there yet")

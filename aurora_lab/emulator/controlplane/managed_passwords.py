@@ -20,7 +20,7 @@ from aurora_lab.emulator.controlplane.notifications import Keeping, note, plain,
 from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, Cluster
 from aurora_lab.emulator.controlplane.resources.shapes import MasterUserSecret
 from aurora_lab.emulator.controlplane.state.clock import timestamp
-from aurora_lab.emulator.controlplane.state.common import bad_combination
+from aurora_lab.emulator.controlplane.state.common import invalid_parameter_combination
 from aurora_lab.emulator.controlplane.state.keys import name_key
 from aurora_lab.emulator.controlplane.state.part import WatchingPart
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
@@ -129,12 +129,14 @@ def take_over(asked: dict[str, Any]) -> None:
     """Generate the password of a new cluster that has a managed one. Raises InvalidParameterCombination."""
     if asked.get("ManageMasterUserPassword"):
         if asked.get("MasterUserPassword"):
-            raise bad_combination(
+            raise invalid_parameter_combination(
                 "You can't specify MasterUserPassword when ManageMasterUserPassword is true."
             )
         asked["MasterUserPassword"] = new_password()
     elif asked.get("MasterUserSecretKmsKeyId"):
-        raise bad_combination("MasterUserSecretKmsKeyId requires ManageMasterUserPassword to be true.")
+        raise invalid_parameter_combination(
+            "MasterUserSecretKmsKeyId requires ManageMasterUserPassword to be true."
+        )
 
 
 def change_management(region: RegionState, cluster: Cluster, asked: dict[str, Any]) -> None:
@@ -145,13 +147,13 @@ def change_management(region: RegionState, cluster: Cluster, asked: dict[str, An
     manage, password = asked.get("ManageMasterUserPassword"), asked.get("MasterUserPassword")
     is_managed = "MasterUserSecret" in cluster
     if password and (manage or (is_managed and manage is None)):
-        raise bad_combination(
+        raise invalid_parameter_combination(
             "You can't specify MasterUserPassword for a DB cluster whose password RDS manages. To set it yourself "
             "again, also specify ManageMasterUserPassword as false."
         )
     if is_managed and manage is False:
         if not password:
-            raise bad_combination(
+            raise invalid_parameter_combination(
                 "Specify MasterUserPassword when you set ManageMasterUserPassword to false."
             )
         del cluster["MasterUserSecret"]
@@ -160,7 +162,7 @@ def change_management(region: RegionState, cluster: Cluster, asked: dict[str, An
     if key and is_managed and manage and _key_arn(region, key) == cluster["MasterUserSecret"]["KmsKeyId"]:
         key = None  # CloudFormation sends the key with each change.
     if key and (is_managed or not manage):
-        raise bad_combination(
+        raise invalid_parameter_combination(
             "MasterUserSecretKmsKeyId is for a DB cluster whose password RDS begins to manage."
         )
     if manage and not is_managed:
@@ -168,7 +170,7 @@ def change_management(region: RegionState, cluster: Cluster, asked: dict[str, An
         begin_rotation(cluster)
     elif asked.get("RotateMasterUserPassword"):
         if not is_managed or not asked.get("ApplyImmediately"):
-            raise bad_combination(
+            raise invalid_parameter_combination(
                 "RotateMasterUserPassword requires ApplyImmediately, and a DB cluster whose password RDS manages."
             )
         begin_rotation(cluster)

@@ -18,16 +18,16 @@ from datetime import UTC, datetime
 from functools import partial
 from typing import Any, ClassVar, Final
 
-from aurora_lab.emulator.controlplane.api.errors import aws_error, not_implemented
+from aurora_lab.emulator.controlplane.api.errors import aws_error, not_implemented_error
 from aurora_lab.emulator.controlplane.metadata.tags import as_dict, remove_tags, tags_at_creation, tags_of
 from aurora_lab.emulator.controlplane.resources.documents import SUBSCRIPTION
 from aurora_lab.emulator.controlplane.resources.shapes import EventSubscription, Tag
 from aurora_lab.emulator.controlplane.state.common import (
     QUOTAS,
     Filters,
-    bad_combination,
-    bad_value,
     find,
+    invalid_parameter_combination,
+    invalid_parameter_value,
     no_filters,
     parse_arn,
 )
@@ -65,7 +65,7 @@ def correct_events(backend: Any, others: Others) -> None:
     @functools.wraps(put_rule)
     def rule_with_targets(name: str, **asked: Any) -> Any:
         if asked.get("scheduled_expression"):
-            raise not_implemented("The parameter ScheduleExpression of PutRule")
+            raise not_implemented_error("The parameter ScheduleExpression of PutRule")
         rule = put_rule(name, **asked)
         rule.send_to_targets = functools.partial(_send, rule, others)
         return rule
@@ -75,7 +75,7 @@ def correct_events(backend: Any, others: Others) -> None:
         for target in targets:
             arn = parse_arn(target["Arn"])
             if arn is None or arn.service not in SENDERS:
-                raise not_implemented(
+                raise not_implemented_error(
                     f"The target {target['Arn']} (events reach SQS queues, SNS topics and log groups only)"
                 )
             if (arn.region, arn.account) != (backend.region_name, backend.account_id):
@@ -85,11 +85,11 @@ def correct_events(backend: Any, others: Others) -> None:
             transformer = target.get("InputTransformer") or {}
             for path in (target.get("InputPath") or "$", *transformer.get("InputPathsMap", {}).values()):
                 if not PATH.fullmatch(path):
-                    raise not_implemented(f"The path {path} of a target's input")
+                    raise not_implemented_error(f"The path {path} of a target's input")
         put_targets(name, event_bus_arn, targets)
 
     def no_archive(*_: Any, **__: Any) -> None:
-        raise not_implemented("The operation CreateArchive")
+        raise not_implemented_error("The operation CreateArchive")
 
     backend.put_rule, backend.put_targets = rule_with_targets, known_targets
     backend.create_archive = no_archive
@@ -242,7 +242,7 @@ def known_categories(source_type: str | None) -> set[str]:
 
 def _require_source_type(subscription: EventSubscription) -> None:
     if subscription["EventCategoriesList"] and not subscription["SourceType"]:
-        raise bad_combination("If SourceType is null, Categories must also be null.")
+        raise invalid_parameter_combination("If SourceType is null, Categories must also be null.")
 
 
 def tells_of(subscription: EventSubscription, event: Document) -> bool:
@@ -464,7 +464,7 @@ class SubscriptionActions(Actions):
         """
         region = self.region
         if not NAME.fullmatch(SubscriptionName):
-            raise bad_value(
+            raise invalid_parameter_value(
                 "The parameter SubscriptionName must have fewer than 255 characters: letters, digits and hyphens."
             )
         region.part(Notifications).collect()
@@ -579,7 +579,7 @@ class SubscriptionActions(Actions):
     def _add(self, subscription: EventSubscription, source: str) -> None:
         kind = subscription["SourceType"]
         if kind is None:
-            raise bad_combination("SourceType must be specified when SourceIds are specified.")
+            raise invalid_parameter_combination("SourceType must be specified when SourceIds are specified.")
         if kind not in SOURCES or self.region.store.get(SOURCES[kind], source.lower()) is None:
             raise aws_error("SourceNotFoundFault", f"There is no {kind} named {source}.")
         if source.lower() not in subscription["SourceIdsList"]:
@@ -588,7 +588,7 @@ class SubscriptionActions(Actions):
     def _check(self, subscription: EventSubscription) -> None:
         source, topic = subscription["SourceType"], subscription["SnsTopicArn"]
         if source is not None and source not in SOURCE_TYPES:
-            raise bad_value(
+            raise invalid_parameter_value(
                 f"Invalid value {source} for parameter SourceType: it must be one of {', '.join(SOURCE_TYPES)}."
             )
         for category in subscription["EventCategoriesList"]:

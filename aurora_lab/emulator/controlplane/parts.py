@@ -16,7 +16,7 @@ from aurora_lab.emulator.controlplane.clusters.worker import KeyWatch
 from aurora_lab.emulator.controlplane.data_api.transactions import Transactions
 from aurora_lab.emulator.controlplane.dsql.clusters import DsqlClusters
 from aurora_lab.emulator.controlplane.global_databases.links import GlobalStatuses, Links
-from aurora_lab.emulator.controlplane.iam_authentication.keeper import IamAuthentication
+from aurora_lab.emulator.controlplane.iam_authentication.component import IamAuthentication
 from aurora_lab.emulator.controlplane.insights import Insights
 from aurora_lab.emulator.controlplane.managed_passwords import ManagedPasswords
 from aurora_lab.emulator.controlplane.notifications import Notifications

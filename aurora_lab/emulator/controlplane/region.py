@@ -11,7 +11,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.models import partitions
+from aurora_lab.emulator.controlplane.api.models import load_partitions
 from aurora_lab.emulator.controlplane.clusters.endpoints import records
 from aurora_lab.emulator.controlplane.clusters.replica_lag import replica_lag
 from aurora_lab.emulator.controlplane.clusters.worker import ClusterWorker, worker_of
@@ -41,10 +41,10 @@ from aurora_lab.emulator.controlplane.store import Change, Store
 from aurora_lab.emulator.dataplane.plane import ClusterPlane
 from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 from aurora_lab.emulator.dataplane.template_spares import TemplateSparePool
-from aurora_lab.emulator.endpoints.addresses import Published
-from aurora_lab.emulator.endpoints.certificates import Authority
+from aurora_lab.emulator.endpoints.addresses import PublishedPorts
+from aurora_lab.emulator.endpoints.certificates import CertificateAuthority
 from aurora_lab.emulator.endpoints.dns import Record
-from aurora_lab.emulator.endpoints.names import DOMAIN
+from aurora_lab.emulator.endpoints.names import RDS_DOMAIN
 from aurora_lab.emulator.runtime.base import Runtime
 from aurora_lab.emulator.runtime.ports import find_free_port, is_port_free
 
@@ -140,7 +140,7 @@ def rds_regions() -> frozenset[str]:
     """The Regions in which AWS has RDS, as botocore knows them."""
     return frozenset(
         name
-        for partition in partitions()
+        for partition in load_partitions()
         if partition["partition"] == "aws"
         for name in partition["services"].get("rds", {}).get("endpoints", {})
         if name in partition["regions"]
@@ -183,7 +183,7 @@ class Region(OneOfSeveral):
         first: Region | None = None,
         short_lived: bool = False,
         stays: bool = False,
-        published: Published | None = None,
+        published: PublishedPorts | None = None,
     ) -> None:
         """If other regions use the same `templates`, nothing is made there ahead of time.
 
@@ -204,17 +204,17 @@ class Region(OneOfSeveral):
         )
         self.short_lived = short_lived
         self.regions: Regions = first.regions if first else Regions(self)
-        authority = Authority(
+        authority = CertificateAuthority(
             home.certificates,
             self.identity.dns_id,
             self.identity.region,
-            also=(f"*.global-{self.global_id}.global.{DOMAIN}",),
-            root=first.home.certificates if first else None,
+            extra_names=(f"*.global-{self.global_id}.global.{RDS_DOMAIN}",),
+            ca_folder=first.home.certificates if first else None,
         )
         if stays:
-            authority.ensure_apart()
+            authority.ensure_in_subprocess()
         else:
-            authority.ensure()
+            authority.ensure_certificates()
         self.certificate, self.key = authority.certificate, authority.key
         self.sleepers = Sleepers(self._wake_if_there)
         self.front = first.front if first else Front(LabClock(scale), authority, published)
@@ -251,7 +251,7 @@ class Region(OneOfSeveral):
             if change > self._published:
                 self._published = change
                 self.sleepers.replace(paused)
-                self.zone.replace(found, self.name)
+                self.zone.replace_records(found, self.name)
         with self.changed:
             self.changed.notify_all()
 

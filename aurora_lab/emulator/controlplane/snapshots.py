@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any, ClassVar, Final, Generic, TypeVar
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
-from aurora_lab.emulator.controlplane.api.server import hold
+from aurora_lab.emulator.controlplane.api.long_polling import long_poll
 from aurora_lab.emulator.controlplane.controllers.troubles import explain
 from aurora_lab.emulator.controlplane.controllers.worker import HOLD_SECONDS
 from aurora_lab.emulator.controlplane.metadata.tags import tags_at_creation, tags_of
@@ -162,11 +162,13 @@ def describe(
 ) -> list[S]:
     """All snapshots, those of a cluster or an instance, or one. A waiter's call is held while any is being made."""
     if owner is not None and identifier is not None:
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             f"{kind.owner}Identifier cannot be used together with {kind.title}Identifier."
         )
     if of_type not in (None, *TYPES):
-        raise rules.bad_value(f"Invalid snapshot type {of_type}: it must be one of {', '.join(TYPES)}.")
+        raise rules.invalid_parameter_value(
+            f"Invalid snapshot type {of_type}: it must be one of {', '.join(TYPES)}."
+        )
     wanted = {
         f"{kind.owner}Identifier": own_name(region, kind.owner_arn_kind, owner)
         if owner is not None
@@ -194,7 +196,7 @@ def describe(
         except AwsError:
             return True  # The call itself will say so.
 
-    hold(settled, region.changed, HOLD_SECONDS)
+    long_poll(settled, region.changed, HOLD_SECONDS)
     return found()
 
 
@@ -238,10 +240,10 @@ def share(
 ) -> dict[str, Any]:
     """Share a manual snapshot with other accounts (FACTS 11.6); there are none in the lab to use it."""
     if attribute != "restore":
-        raise rules.bad_value(f"Invalid attribute name {attribute}: it must be restore.")
+        raise rules.invalid_parameter_value(f"Invalid attribute name {attribute}: it must be restore.")
     for account in (*(more or ()), *(fewer or ())):
         if account != "all" and not (len(account) == 12 and account.isdigit()):
-            raise rules.bad_value(f"Invalid account {account}: 12 digits, or all.")
+            raise rules.invalid_parameter_value(f"Invalid account {account}: 12 digits, or all.")
     with region.store.transaction():
         snapshot = find_snapshot(region, kind, identifier)
         name = kind.name(snapshot)
@@ -251,7 +253,7 @@ def share(
         if more and str(snapshot.get("KmsKeyId", "")).endswith("alias/aws/rds"):
             raise kind.wrong_state(kind.not_shared_with_key.format(name=name))
         if "all" in (more or ()) and snapshot.get(kind.encrypted):
-            raise rules.bad_value("An encrypted snapshot cannot be public.")
+            raise rules.invalid_parameter_value("An encrypted snapshot cannot be public.")
         shared = (set(snapshot["_lab"]["shared_with"]) | set(more or ())) - set(fewer or ())
         if len(shared) > MOST_ACCOUNTS:
             raise aws_error(

@@ -1,9 +1,11 @@
-"""An address for each endpoint, which identifies it for clients that send no host name with TLS.
+"""The addresses that a region listens on: the router's main address, and a dedicated one for each endpoint.
 
-Linux answers on all of 127.0.0.0/8, and only to this machine. An endpoint's address is computed from its
-name, so it is the same after a restart, and in the hosts file. If another program has it, such as another
-lab, the next address computed from the name is used. macOS has only 127.0.0.1, which all endpoints share; there,
-each has a port of its own.
+All are loopback addresses, unless ports are published. A dedicated address identifies the endpoint for clients that
+send no TLS server name.
+
+Linux accepts connections on all of 127.0.0.0/8, and only from this machine. An endpoint's IP address is a hash of its
+name, so it survives a restart and stays valid in the hosts file. If another program holds it, such as another lab,
+the name's next hash is used. macOS has only 127.0.0.1, so there each endpoint gets a dedicated port instead.
 """
 
 from __future__ import annotations
@@ -17,18 +19,23 @@ from dataclasses import dataclass, field
 
 from aurora_lab.emulator.runtime.ports import find_free_port, is_port_free
 
-TRIES = 8
-"""Addresses tried for a name. The chance that two names get the same one is one in sixteen million."""
+MAX_HASH_ATTEMPTS = 8
+"""How many IP addresses are tried for a name. The chance that two names collide is one in sixteen million."""
 BACKLOG = 1024
 
 
-Door = tuple[str, int]
-"""An address and a port."""
+SocketAddress = tuple[str, int]
+"""An IP address and a port."""
+
+POSTGRESQL_PORT = 5432
+MAX_ROUTER_ADDRESSES = 32
+LOOPBACK = "127.0.0.1"
+ALL_INTERFACES = "0.0.0.0"
 
 
 @dataclass(slots=True)
-class Own:
-    """A name's own address and sockets. If `address` is empty, it has only a port, on the router's address."""
+class DedicatedAddress:
+    """An endpoint's address and listeners. If `address` is empty, it has only a port on the router's address."""
 
     address: str = ""
     port: int = 0
@@ -36,14 +43,14 @@ class Own:
     """By port."""
 
 
-def address_of(name: str, attempt: int = 0) -> str:
-    """The address computed from a name. None begins with 127.0, because other programs use those."""
-    found = hashlib.sha256(f"{name} {attempt}".encode()).digest()
-    return f"127.{1 + found[0] % 254}.{found[1]}.{1 + found[2] % 254}"
+def hash_to_loopback_address(name: str, attempt: int = 0) -> str:
+    """Derive a loopback IP address from a name. It is never in 127.0.0.0/16, which other programs use."""
+    digest = hashlib.sha256(f"{name} {attempt}".encode()).digest()
+    return f"127.{1 + digest[0] % 254}.{digest[1]}.{1 + digest[2] % 254}"
 
 
-def listen(host: str, port: int) -> socket.socket:
-    """A listening socket. Raises OSError."""
+def create_listener(host: str, port: int) -> socket.socket:
+    """Return a non-blocking listening socket. Raise OSError."""
     listener = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET)
     try:
         if hasattr(socket, "SO_REUSEPORT"):  # not on Windows, where two processes could have one port
@@ -57,90 +64,85 @@ def listen(host: str, port: int) -> socket.socket:
     return listener
 
 
-class Addresses:
-    """The endpoints' own addresses, and the sockets that listen there. All methods are for one thread.
-
-    `opened` is called for each new listener and its name, `closing` for each old one.
-    """
+class EndpointListeners:
+    """The listeners on the endpoints' dedicated addresses. Not thread-safe."""
 
     def __init__(
-        self, opened: Callable[[socket.socket, str], None], closing: Callable[[socket.socket], None]
+        self, on_open: Callable[[socket.socket, str], None], on_close: Callable[[socket.socket], None]
     ) -> None:
-        self._opened, self._closing = opened, closing
-        self._own: dict[str, Own] = {}
+        """`on_open(listener, name)` is called for each new listener, and `on_close(listener)` before one is closed."""
+        self._on_open, self._on_close = on_open, on_close
+        self._dedicated: dict[str, DedicatedAddress] = {}
 
-    def follow(self, names: Mapping[str, Set[int]], router: Door) -> None:
-        """Listen at these names' addresses, on the router's port and on the names' own ports."""
-        for gone in self._own.keys() - names.keys():
-            self._close(self._own.pop(gone).listeners)
-        for name, ports in names.items():
-            own = self._own.get(name) or self._own.setdefault(name, self._new(name, router))
-            old = {each: own.listeners.pop(each) for each in own.listeners.keys() - ports - {own.port}}
-            self._close(old)
-            for each in ports - own.listeners.keys() if own.address else ():
-                with suppress(OSError):  # the port is taken, but the router's leads to the endpoint, too
-                    self._open(name, own, (own.address, each))
+    def sync(self, ports_by_name: Mapping[str, Set[int]], router: SocketAddress) -> None:
+        """Listen on exactly these endpoints' addresses, each on the router's port and on its given ports."""
+        for removed in self._dedicated.keys() - ports_by_name.keys():
+            self._close_listeners(self._dedicated.pop(removed).listeners)
+        for name, ports in ports_by_name.items():
+            dedicated = self._dedicated.get(name) or self._dedicated.setdefault(
+                name, self._allocate(name, router)
+            )
+            stale = {
+                port: dedicated.listeners.pop(port)
+                for port in dedicated.listeners.keys() - ports - {dedicated.port}
+            }
+            self._close_listeners(stale)
+            for port in ports - dedicated.listeners.keys() if dedicated.address else ():
+                with suppress(OSError):  # the port is taken, but the router's port reaches the endpoint, too
+                    self._open_listener(name, dedicated, (dedicated.address, port))
 
-    def door(self, name: str, router: Door) -> Door:
-        """Where clients are led to a name even if they don't send it. Without such a place, the router's own."""
-        own = self._own.get(name, Own())
-        return own.address or router[0], own.port or router[1]
+    def socket_address(self, name: str, router: SocketAddress) -> SocketAddress:
+        """Return the address that reaches an endpoint without a server name, or `router` if it has none."""
+        dedicated = self._dedicated.get(name, DedicatedAddress())
+        return dedicated.address or router[0], dedicated.port or router[1]
 
-    def ports(self, name: str) -> Set[int]:
-        """The ports on which a name's own address is listened to."""
-        own = self._own.get(name, Own())
-        return own.listeners.keys() if own.address else frozenset()
+    def listening_ports(self, name: str) -> Set[int]:
+        """Return the ports that are open on an endpoint's dedicated IP address."""
+        dedicated = self._dedicated.get(name, DedicatedAddress())
+        return dedicated.listeners.keys() if dedicated.address else frozenset()
 
-    def _new(self, name: str, router: Door) -> Own:
-        for attempt in range(TRIES):
-            own = Own(address_of(name, attempt), router[1])
+    def _allocate(self, name: str, router: SocketAddress) -> DedicatedAddress:
+        for attempt in range(MAX_HASH_ATTEMPTS):
+            dedicated = DedicatedAddress(hash_to_loopback_address(name, attempt), router[1])
             with suppress(OSError):
-                self._open(name, own, (own.address, own.port))
-                return own
-        own = Own()
+                self._open_listener(name, dedicated, (dedicated.address, dedicated.port))
+                return dedicated
+        dedicated = DedicatedAddress()
         with suppress(OSError):
-            own.port = self._open(name, own, (router[0], 0))
-        return own
+            dedicated.port = self._open_listener(name, dedicated, (router[0], 0))
+        return dedicated
 
-    def _open(self, name: str, own: Own, door: Door) -> int:
-        listener = listen(*door)
+    def _open_listener(self, name: str, dedicated: DedicatedAddress, address: SocketAddress) -> int:
+        listener = create_listener(*address)
         port: int = listener.getsockname()[1]
-        own.listeners[port] = listener
-        self._opened(listener, name)
+        dedicated.listeners[port] = listener
+        self._on_open(listener, name)
         return port
 
-    def _close(self, listeners: Mapping[int, socket.socket]) -> None:
+    def _close_listeners(self, listeners: Mapping[int, socket.socket]) -> None:
         for listener in listeners.values():
-            self._closing(listener)
+            self._on_close(listener)
             listener.close()
 
 
-# The addresses at which a region answers: of this machine only, unless ports are published.
-
-POSTGRESQL_PORT = 5432
-ADDRESSES_TRIED = 32
-LOOPBACK = "127.0.0.1"
-EVERYWHERE = "0.0.0.0"
-
-
 @dataclass(frozen=True, slots=True)
-class Published:
-    """The ports on which a region also answers other machines, as one in a container has to."""
+class PublishedPorts:
+    """The ports on which a region also accepts connections from other machines, as it must in a container."""
 
     api: int
     endpoints: Mapping[int, str]
-    """By port, the endpoint for clients that use none of Aurora's names, such as those that ask localhost."""
+    """The endpoint for each port, for clients that use none of Aurora's host names, such as those using localhost."""
 
 
-def router_address(preferred: tuple[str, int] | None = None) -> tuple[str, int]:
-    """Loopback address and port for the endpoint router, with port 5432 if possible.
+def choose_router_address(preferred: tuple[str, int] | None = None) -> tuple[str, int]:
+    """Return a free loopback address for the router, with port 5432 if possible.
 
-    With PostgreSQL's own port (FACTS 3.8), every command from AWS works unchanged. Linux answers on all of
-    127.0.0.0/8, so a second region gets the next address. On other systems, or if a server listens on all
-    addresses, the router gets another port of 127.0.0.1. Raises NoPortError.
+    With PostgreSQL's default port (FACTS 3.8), commands copied from AWS work unchanged. Linux listens on all of
+    127.0.0.0/8, so a second region gets the next address. On other systems, or if a server listens on all addresses,
+    the router gets another port of 127.0.0.1. Raise NoPortError.
     """
     candidates = [preferred] if preferred else []
-    last = ADDRESSES_TRIED if sys.platform == "linux" else 1
+    last = MAX_ROUTER_ADDRESSES if sys.platform == "linux" else 1
     candidates += [(f"127.0.0.{number}", POSTGRESQL_PORT) for number in range(1, last + 1)]
     for host, port in candidates:
         if is_port_free(host, port):

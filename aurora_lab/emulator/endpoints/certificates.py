@@ -1,12 +1,11 @@
-"""The region's certificate authority, against which clients verify the endpoints, as with AWS's bundle.
+"""The region's certificate authority (CA). Clients verify endpoints against it, as with AWS's CA bundle.
 
-One server certificate serves every instance, because its names are wildcards: one label for the name, then
-the region's own labels (FACTS 3.5). The router also uses it for refusals. If the wildcards don't cover a name
-(a typing error, an endpoint copied from a tutorial), the authority signs a certificate at once, so that the
-client can read that the name is unknown.
+All instances share one server certificate, whose wildcard names cover every endpoint of the region (FACTS 3.5). The
+router also uses it to refuse TLS clients. If the wildcards don't cover a name (a typo, or an endpoint copied from a
+tutorial), the CA signs a certificate on the spot, so that the client can read the error about the unknown name.
 
-The CA may only sign for `rds.amazonaws.com`, `on.aws` (where DSQL's endpoints are) and this machine (name
-constraints), so clients that trust it trust it for nothing else.
+Name constraints limit the CA to `rds.amazonaws.com`, `on.aws` (DSQL's endpoints) and this machine, so clients that
+trust it trust it for nothing else.
 """
 
 from __future__ import annotations
@@ -26,29 +25,29 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from aurora_lab.emulator.endpoints.names import DOMAIN, DSQL_DOMAIN, dsql_domain, normal
-from aurora_lab.emulator.endpoints.refusal import refusal_context
+from aurora_lab.emulator.endpoints.names import DSQL_DOMAIN, RDS_DOMAIN, dsql_domain, normalize_host
+from aurora_lab.emulator.endpoints.refusal import create_refusal_context
 
 CA_IDENTIFIER = "rds-ca-rsa2048-g1"
 """The default certificate authority's name in the API (FACTS 3.23)."""
 
-CA_LIFE = datetime.timedelta(days=40 * 365)
-SERVER_LIFE = datetime.timedelta(days=3 * 365)
-"""The life of a server certificate that is not rotated without a restart (FACTS 3.25)."""
+CA_LIFETIME = datetime.timedelta(days=40 * 365)
+SERVER_LIFETIME = datetime.timedelta(days=3 * 365)
+"""The lifetime of a server certificate that is not rotated without a restart (FACTS 3.25)."""
 RENEW_BEFORE = datetime.timedelta(days=90)
-"""A certificate that ends sooner than this is made again when the region starts."""
+"""A certificate that expires within this time is renewed when the region starts."""
 
 LABEL_PREFIXES = ("", "cluster-", "cluster-ro-", "cluster-custom-", "proxy-")
-LOOPBACK = ipaddress.IPv4Network("127.0.0.0/8")
-ROUTER_ADDRESSES = tuple(LOOPBACK[number] for number in range(1, 33))
+LOOPBACK_NETWORK = ipaddress.IPv4Network("127.0.0.0/8")
+ROUTER_ADDRESSES = tuple(LOOPBACK_NETWORK[number] for number in range(1, 33))
 """The router's possible addresses. A client that uses an address as its host gets a readable refusal."""
 
-SIGNS_FOR = (DOMAIN, DSQL_DOMAIN, "localhost")
+PERMITTED_DOMAINS = (RDS_DOMAIN, DSQL_DOMAIN, "localhost")
 """The domains that the CA may sign for. All Regions of a lab have the same, because they share the CA."""
 
-_CONTEXTS_KEPT = 32
+_MAX_CACHED_CONTEXTS = 32
 
-SPARE = "authority"
+SHARED_CA_FOLDER = "authority"
 
 if TYPE_CHECKING:
     from aurora_lab.emulator.endpoints import signing
@@ -66,25 +65,24 @@ class CaCertificate:
 
 
 @dataclass(frozen=True, slots=True)
-class Life:
-    """When a certificate may be used. If that begins in the future, the machine's clock was ahead."""
+class UsablePeriod:
+    """The time from a certificate's start until it is due for renewal.
+
+    A start in the future means that the machine's clock was ahead when the certificate was issued.
+    """
 
     begin: datetime.datetime
-    renew: datetime.datetime
+    renew_at: datetime.datetime
 
     def __contains__(self, now: datetime.datetime) -> bool:
-        return self.begin <= now < self.renew
+        return self.begin <= now < self.renew_at
 
 
-NEVER = Life(*[datetime.datetime.min.replace(tzinfo=datetime.UTC)] * 2)
+NEVER_USABLE = UsablePeriod(*[datetime.datetime.min.replace(tzinfo=datetime.UTC)] * 2)
 
 
-class Authority:
-    """The certificate files of a region in `folder`.
-
-    `dns_id` and `region` are the labels in its endpoints' names, `also` has its servers' other names. With
-    `root`, it signs with the CA in that folder, and has none of its own. `now` returns the time in UTC.
-    """
+class CertificateAuthority:
+    """Manages a region's CA and server certificate in `folder`."""
 
     def __init__(
         self,
@@ -93,12 +91,17 @@ class Authority:
         region: str,
         now: Callable[[], datetime.datetime] = lambda: datetime.datetime.now(datetime.UTC),
         *,
-        also: tuple[str, ...] = (),
-        root: Path | None = None,
+        extra_names: tuple[str, ...] = (),
+        ca_folder: Path | None = None,
     ) -> None:
+        """`dns_id` and `region` are the labels in the endpoints' names.
+
+        `extra_names` has further names for the server certificate. With `ca_folder`, it signs with the CA in that
+        folder instead of creating one. `now` returns the time in UTC.
+        """
         self.folder = folder
-        self._also = also
-        self._root = root or folder
+        self._extra_names = extra_names
+        self._ca_folder = ca_folder or folder
         self.dns_id = dns_id
         self.region = region
         self._now = now
@@ -108,7 +111,7 @@ class Authority:
     @property
     def ca_file(self) -> Path:
         """The CA certificate, which AWS calls the global bundle (FACTS 3.24)."""
-        return self._root / "global-bundle.pem"
+        return self._ca_folder / "global-bundle.pem"
 
     @property
     def certificate(self) -> Path:
@@ -121,112 +124,125 @@ class Authority:
 
     @property
     def ca_key(self) -> Path:
-        return self._root / "ca.key"
+        return self._ca_folder / "ca.key"
 
-    def names(self) -> tuple[str, ...]:
-        """The DNS names in the server certificate."""
-        clusters = (f"*.{prefix}{self.dns_id}.{self.region}.{DOMAIN}" for prefix in LABEL_PREFIXES)
-        proxies = f"*.endpoint.proxy-{self.dns_id}.{self.region}.{DOMAIN}"
-        return (*clusters, proxies, f"*.{dsql_domain(self.region)}", *self._also)
+    def server_names(self) -> tuple[str, ...]:
+        """Return the DNS names that the server certificate must cover."""
+        clusters = (f"*.{prefix}{self.dns_id}.{self.region}.{RDS_DOMAIN}" for prefix in LABEL_PREFIXES)
+        proxies = f"*.endpoint.proxy-{self.dns_id}.{self.region}.{RDS_DOMAIN}"
+        return (*clusters, proxies, f"*.{dsql_domain(self.region)}", *self._extra_names)
 
-    def ensure(self) -> bool:
-        """Make certificates that are missing, about to end, or for other names. Returns whether any was made.
+    def ensure_certificates(self) -> bool:
+        """Create certificates that are missing, about to expire or for other names. Return whether any was created.
 
-        Each file is replaced by rename, and a certificate after its key: after a `kill -9` at any point, the
-        next call completes the set. As long as the CA stays, clients with its file keep working. Raises
-        OSError if the folder isn't writable.
+        Each file is replaced atomically, and a key before its certificate, so the next call completes the set after a
+        `kill -9` at any point. Clients keep working as long as the CA isn't replaced. Raise OSError if the folder
+        isn't writable.
         """
         with self._lock:
             self.folder.mkdir(mode=0o755, parents=True, exist_ok=True)
-            if self._checked():
+            if self._is_verified():
                 return False
             now = self._now()
-            made = False
-            ca = self._life_of(self.ca_file, self.ca_key, frozenset(SIGNS_FOR))
-            if now not in ca:
-                made, ca = True, self._make_ca(now)
-            own = self._life_of(self.certificate, self.key, frozenset(self.names()))
-            if made or now not in own:
-                made, own = True, self._make_server(now)
+            created = False
+            ca_period = self._read_usable_period(self.ca_file, self.ca_key, frozenset(PERMITTED_DOMAINS))
+            if now not in ca_period:
+                created, ca_period = True, self._create_ca(now)
+            server_period = self._read_usable_period(
+                self.certificate, self.key, frozenset(self.server_names())
+            )
+            if created or now not in server_period:
+                created, server_period = True, self._create_server_certificate(now)
                 self._contexts.clear()
-            self._note_checked(Life(max(ca.begin, own.begin), min(ca.renew, own.renew)))
-            return made
+            self._record_verified(
+                UsablePeriod(
+                    max(ca_period.begin, server_period.begin), min(ca_period.renew_at, server_period.renew_at)
+                )
+            )
+            return created
 
-    def ensure_apart(self) -> None:
-        """As `ensure`, in a separate process: making certificates takes 15 MB, but only once in three years.
+    def ensure_in_subprocess(self) -> None:
+        """Run `ensure_certificates` in a subprocess. It takes 15 MB, and is needed only once in three years.
 
-        Raises OSError if that process fails.
+        Raise OSError if the subprocess fails.
         """
-        if self._checked():
+        if self._is_verified():
             return
-        places = [str(self.folder), self.dns_id, self.region, str(self._root), *self._also]
-        command = [sys.executable, "-P", "-m", "aurora_lab.emulator.endpoints.certificates", *places]
-        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
-        if done.returncode:
-            last = (done.stderr.strip().splitlines() or ["no reason given"])[-1]
-            raise OSError(f"the certificates in {self.folder} could not be made: {last}")
+        arguments = [str(self.folder), self.dns_id, self.region, str(self._ca_folder), *self._extra_names]
+        command = [sys.executable, "-P", "-m", "aurora_lab.emulator.endpoints.certificates", *arguments]
+        result = subprocess.run(
+            command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
+        )
+        if result.returncode:
+            last_line = (result.stderr.strip().splitlines() or ["no reason given"])[-1]
+            raise OSError(f"the certificates in {self.folder} could not be made: {last_line}")
 
-    def describe(self) -> CaCertificate:
-        """The certificate authority in the API. `ensure` must have run."""
+    def describe_ca(self) -> CaCertificate:
+        """Describe the CA for the API. `ensure_certificates` must have run."""
         from aurora_lab.emulator.endpoints import signing  # noqa: PLC0415  (it takes 10 MB)
 
         pem = self.ca_file.read_bytes()
-        found = signing.facts(signing.Pair(pem, self.ca_key.read_bytes()), pem)
-        return CaCertificate(CA_IDENTIFIER, found.thumbprint, found.valid_from, found.valid_till)
+        info = signing.inspect_certificate(signing.CertificatePair(pem, self.ca_key.read_bytes()), pem)
+        return CaCertificate(CA_IDENTIFIER, info.thumbprint, info.valid_from, info.valid_till)
 
-    def context_for(self, server_name: str | None) -> ssl.SSLContext:
-        """A TLS context for refusing a client, with a certificate for the `server_name` that it asked for.
+    def tls_context(self, server_name: str | None) -> ssl.SSLContext:
+        """Return a TLS context for refusing a client, with a certificate that is valid for `server_name`.
 
-        None stands for a client that sent no host name: it may have used an address of this machine. Names
-        that this CA can't sign for get the servers' certificate.
+        None means that the client sent no host name, so it may have used an IP address of this machine. For names
+        that the CA can't sign for, the regular server certificate is used.
         """
-        name = normal(server_name or "localhost")
-        known = name.partition(".")[2] in {pattern.removeprefix("*.") for pattern in self.names()}
-        signable = name == "localhost" or name.endswith(tuple(f".{domain}" for domain in SIGNS_FOR))
-        key = name if signable and not known else ""
+        name = normalize_host(server_name or "localhost")
+        is_covered = name.partition(".")[2] in {pattern.removeprefix("*.") for pattern in self.server_names()}
+        can_sign = name == "localhost" or name.endswith(tuple(f".{domain}" for domain in PERMITTED_DOMAINS))
+        key = name if can_sign and not is_covered else ""
         with self._lock:
             if key not in self._contexts:
-                if len(self._contexts) >= _CONTEXTS_KEPT:
+                if len(self._contexts) >= _MAX_CACHED_CONTEXTS:
                     self._contexts.clear()
-                self._contexts[key] = self._new_context(key)
+                self._contexts[key] = self._create_context(key)
             return self._contexts[key]
 
-    def _new_context(self, name: str) -> ssl.SSLContext:
+    def _create_context(self, name: str) -> ssl.SSLContext:
         if not name:
-            return refusal_context(self.certificate, self.key)
+            return create_refusal_context(self.certificate, self.key)
         from aurora_lab.emulator.endpoints import signing  # noqa: PLC0415  (it takes 10 MB)
 
         addresses = ROUTER_ADDRESSES if name == "localhost" else ()
         try:
-            pair = signing.make_server(self._ca(), (name,), SERVER_LIFE, self._now(), addresses=addresses)
+            pair = signing.create_server_certificate(
+                self._read_ca(), (name,), SERVER_LIFETIME, self._now(), addresses=addresses
+            )
         except ValueError:  # no certificate can have this name
-            return refusal_context(self.certificate, self.key)
+            return create_refusal_context(self.certificate, self.key)
         # OpenSSL reads certificates from files only.
         with tempfile.TemporaryDirectory(prefix="aurora-lab-") as folder:
             crt, pem = Path(folder) / "crt", Path(folder) / "key"
             crt.write_bytes(pair.certificate)
             pem.write_bytes(pair.key)
-            return refusal_context(crt, pem)
+            return create_refusal_context(crt, pem)
 
-    # A digest identifies files that were checked before, so that a later start needn't read them.
+    def _is_verified(self) -> bool:
+        """Return whether these files were verified before, for the same names, and are still valid.
 
-    def _checked(self) -> bool:
-        """Whether the files are those that were checked, for these names, and still valid."""
+        A stored digest identifies them, so that a later start needn't parse them.
+        """
         try:
-            found = json.loads((self.folder / "checked.json").read_text(encoding="utf-8"))
-            life = Life(*(datetime.datetime.fromisoformat(found[name]) for name in ("begin", "renew")))
+            record = json.loads((self.folder / "checked.json").read_text(encoding="utf-8"))
+            period = UsablePeriod(
+                *(datetime.datetime.fromisoformat(record[name]) for name in ("begin", "renew"))
+            )
             return bool(
-                found["digest"] == self._digest()
-                and found["names"] == list(self.names())
-                and self._now() in life
+                record["digest"] == self._digest()
+                and record["names"] == list(self.server_names())
+                and self._now() in period
             )
         except (OSError, ValueError, KeyError, TypeError):
             return False
 
-    def _note_checked(self, life: Life) -> None:
-        good = {"begin": life.begin.isoformat(), "renew": life.renew.isoformat()}
-        text = json.dumps({"digest": self._digest(), "names": self.names(), **good})
-        _write(self.folder / "checked.json", text.encode(), 0o600)
+    def _record_verified(self, period: UsablePeriod) -> None:
+        dates = {"begin": period.begin.isoformat(), "renew": period.renew_at.isoformat()}
+        text = json.dumps({"digest": self._digest(), "names": self.server_names(), **dates})
+        _write_atomically(self.folder / "checked.json", text.encode(), 0o600)
 
     def _digest(self) -> str:
         digest = hashlib.sha256()
@@ -234,69 +250,71 @@ class Authority:
             digest.update(hashlib.sha256(path.read_bytes()).digest())
         return digest.hexdigest()
 
-    def _life_of(self, certificate: Path, key: Path, names: frozenset[str]) -> Life:
-        """When a certificate is valid: never if it or its key is unusable, or `names` are not in it."""
+    def _read_usable_period(self, certificate: Path, key: Path, names: frozenset[str]) -> UsablePeriod:
+        """Return `NEVER_USABLE` if the certificate or its key is invalid, or if it doesn't cover `names`."""
         from aurora_lab.emulator.endpoints import signing  # noqa: PLC0415  (it takes 10 MB)
 
         try:
-            pair = signing.Pair(certificate.read_bytes(), key.read_bytes())
-            found = signing.facts(pair, self.ca_file.read_bytes())
+            pair = signing.CertificatePair(certificate.read_bytes(), key.read_bytes())
+            info = signing.inspect_certificate(pair, self.ca_file.read_bytes())
         except (OSError, ValueError):
-            return NEVER
-        return _life(found) if names <= found.names else NEVER
+            return NEVER_USABLE
+        return _usable_period(info) if names <= info.names else NEVER_USABLE
 
-    def _ca(self) -> signing.Pair:
+    def _read_ca(self) -> signing.CertificatePair:
         from aurora_lab.emulator.endpoints import signing  # noqa: PLC0415  (it takes 10 MB)
 
-        return signing.Pair(self.ca_file.read_bytes(), self.ca_key.read_bytes())
+        return signing.CertificatePair(self.ca_file.read_bytes(), self.ca_key.read_bytes())
 
-    def _make_ca(self, now: datetime.datetime) -> Life:
+    def _create_ca(self, now: datetime.datetime) -> UsablePeriod:
         from aurora_lab.emulator.endpoints import signing  # noqa: PLC0415  (it takes 10 MB)
 
         name = f"Aurora Lab {self.region} Root CA RSA2048 G1"
-        pair = signing.make_ca(name, SIGNS_FOR, LOOPBACK, CA_LIFE, now)
-        _write(self.ca_key, pair.key, 0o600)
-        _write(self.ca_file, pair.certificate, 0o644)
-        return _life(signing.facts(pair, pair.certificate))
+        pair = signing.create_ca_certificate(name, PERMITTED_DOMAINS, LOOPBACK_NETWORK, CA_LIFETIME, now)
+        _write_atomically(self.ca_key, pair.key, 0o600)
+        _write_atomically(self.ca_file, pair.certificate, 0o644)
+        return _usable_period(signing.inspect_certificate(pair, pair.certificate))
 
-    def _make_server(self, now: datetime.datetime) -> Life:
+    def _create_server_certificate(self, now: datetime.datetime) -> UsablePeriod:
         from aurora_lab.emulator.endpoints import signing  # noqa: PLC0415  (it takes 10 MB)
 
-        pair = signing.make_server(self._ca(), self.names(), SERVER_LIFE, now)
-        _write(self.key, pair.key, 0o600)
-        _write(self.certificate, pair.certificate, 0o644)
-        return _life(signing.facts(pair, self.ca_file.read_bytes()))
+        pair = signing.create_server_certificate(self._read_ca(), self.server_names(), SERVER_LIFETIME, now)
+        _write_atomically(self.key, pair.key, 0o600)
+        _write_atomically(self.certificate, pair.certificate, 0o644)
+        return _usable_period(signing.inspect_certificate(pair, self.ca_file.read_bytes()))
 
 
-def _life(found: signing.Facts) -> Life:
-    return Life(found.valid_from, found.valid_till - RENEW_BEFORE)
+def _usable_period(info: signing.CertificateInfo) -> UsablePeriod:
+    return UsablePeriod(info.valid_from, info.valid_till - RENEW_BEFORE)
 
 
 def main(arguments: Sequence[str]) -> None:
-    """The program that `ensure_apart` starts."""
-    folder, dns_id, region, root, *also = arguments
-    Authority(Path(folder), dns_id, region, also=tuple(also), root=Path(root)).ensure()
+    """The entry point of the subprocess that `ensure_in_subprocess` starts."""
+    folder, dns_id, region, ca_folder, *extra_names = arguments
+    CertificateAuthority(
+        Path(folder), dns_id, region, extra_names=tuple(extra_names), ca_folder=Path(ca_folder)
+    ).ensure_certificates()
 
 
-def make_spare(folder: Path, region: str) -> None:
-    """Make a CA for regions that live for minutes: its key takes longer than the rest of their start."""
-    Authority(folder / SPARE, "spare", region).ensure()
+def create_shared_ca(folder: Path, region: str) -> None:
+    """Create a CA for short-lived regions to share. Generating its key takes longer than the rest of their start."""
+    CertificateAuthority(folder / SHARED_CA_FOLDER, "spare", region).ensure_certificates()
 
 
-def take_spare(folder: Path, certificates: Path) -> None:
-    """Give a region the CA of `make_spare`, if there is one; otherwise it makes its own."""
-    found = Authority(folder / SPARE, "", "")
-    if found.ca_file.exists():
-        own = Authority(certificates, "", "")
+def copy_shared_ca(folder: Path, certificates: Path) -> None:
+    """Copy the CA from `create_shared_ca` into a region's `certificates` folder, if that CA exists."""
+    source = CertificateAuthority(folder / SHARED_CA_FOLDER, "", "")
+    if source.ca_file.exists():
+        destination = CertificateAuthority(certificates, "", "")
         certificates.mkdir(mode=0o755, parents=True, exist_ok=True)
-        _write(own.ca_key, found.ca_key.read_bytes(), 0o600)
-        _write(own.ca_file, found.ca_file.read_bytes(), 0o644)
+        _write_atomically(destination.ca_key, source.ca_key.read_bytes(), 0o600)
+        _write_atomically(destination.ca_file, source.ca_file.read_bytes(), 0o644)
 
 
-def _write(path: Path, content: bytes, mode: int) -> None:
-    """Write a file by rename, with no more rights than `mode` at any time.
+def _write_atomically(path: Path, content: bytes, mode: int) -> None:
+    """Write a file by rename, so that it never has more permissions than `mode`.
 
-    It isn't flushed, because `ensure` replaces files that a power cut has damaged.
+    There is no fsync, because `ensure_certificates` replaces files that a power cut has damaged.
     """
     handle, temporary = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}-")
     try:

@@ -1,4 +1,4 @@
-"""The zone: the instances to which each endpoint's name leads now, as on the authoritative name server."""
+"""Simulated DNS for endpoints: an authoritative zone, and a resolver that caches its answers for one TTL."""
 
 from __future__ import annotations
 
@@ -9,88 +9,81 @@ from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 
-from aurora_lab.emulator.endpoints.names import normal
+from aurora_lab.emulator.endpoints.names import normalize_host
 from aurora_lab.emulator.runtime.lazy_imports import difflib
+
+MAX_SUGGESTIONS = 6
+"""The maximum number of existing names that are listed for an unknown one."""
 
 
 @dataclass(frozen=True, slots=True)
 class Target:
-    """One instance that a name may lead to, and where its server listens."""
+    """An instance that a name can resolve to, with the address of its server."""
 
     instance: str
     host: str
     """An IP address."""
     port: int
-    drops: bool = False
-    """Packets to it are lost, so clients get no answer."""
+    drops_packets: bool = False
+    """Whether packets to it are lost, so that clients get no response."""
 
 
 @dataclass(frozen=True, slots=True)
 class Record:
-    """One name of the zone. With several targets, each answer is one of them at random (FACTS 3.10)."""
+    """One name in the zone. If it has several targets, each lookup picks one at random (FACTS 3.10)."""
 
     name: str
     targets: tuple[Target, ...]
-    fallback: str = ""
+    empty_reason: str = ""
     """The reason why `targets` is empty, as a clause for users, such as `cluster shop is stopped`."""
     port: int | None = None
-    """The port on which the endpoint accepts connections; None: every port of the router."""
-    greets: bool = False
-    """Whether the server speaks first, as MySQL's do. Then a client can't say which endpoint it means."""
+    """The port on which the endpoint accepts connections. None means every port of the router."""
+    server_speaks_first: bool = False
+    """True for MySQL, whose clients therefore can't name their endpoint in the handshake."""
 
 
 class Zone:
-    """The names of the lab's Regions. Safe to share between threads."""
+    """The current records of all the lab's Regions, as on an authoritative name server. Thread-safe."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._parts: dict[str, Mapping[str, Record]] = {}
+        self._partitions: dict[str, Mapping[str, Record]] = {}
         self._records: Mapping[str, Record] = {}
-        self._changed: Callable[[], None] = lambda: None
+        self._on_change: Callable[[], None] = lambda: None
 
-    def replace(self, records: Mapping[str, Record], part: str = "") -> None:
-        """Make `records`, by name, the whole zone or a part of it, such as one Region's.
+    def replace_records(self, records: Mapping[str, Record], partition: str = "") -> None:
+        """Replace all records of one partition of the zone, such as a Region's. `records` is keyed by name.
 
-        A reader sees the old zone or the new, never a mixture.
+        Readers see either the old zone or the new one, never a mixture.
         """
         with self._lock:
-            self._parts[part] = {normal(name): record for name, record in records.items()}
-            self._records = {name: record for each in self._parts.values() for name, record in each.items()}
-        self._changed()
+            self._partitions[partition] = {normalize_host(name): record for name, record in records.items()}
+            self._records = {
+                name: record for group in self._partitions.values() for name, record in group.items()
+            }
+        self._on_change()
 
-    def watch(self, changed: Callable[[], None]) -> None:
-        """Call `changed` after each change, in the thread that made it."""
-        self._changed = changed
+    def set_change_callback(self, callback: Callable[[], None]) -> None:
+        """Call `callback` after each change, in the thread that made the change."""
+        self._on_change = callback
 
     def records(self) -> Mapping[str, Record]:
         return self._records
 
-    def find(self, name: str) -> Record | None:
-        """The record of a name in upper or lower case, or None."""
-        return self._records.get(normal(name))
+    def find_record(self, name: str) -> Record | None:
+        """Return the record for a name, ignoring case, or None."""
+        return self._records.get(normalize_host(name))
 
     def names(self) -> tuple[str, ...]:
         return tuple(sorted(self._records))
 
 
-# The resolver: answers clients' name lookups, and caches the answers as real ones do.
-#
-# An answer is kept for one TTL, as in the DNS caches between a client and Aurora: until it expires, all clients get
-# the same answer, even if the zone has changed (FACTS 3.16). So, as on Aurora, the writer's name may lead to the old
-# writer for one TTL after a failover. And all connections opened through the reader endpoint within one TTL reach the
-# same reader, because the name is resolved once (FACTS 3.9, 3.10). A missing name isn't cached, and neither is a name
-# without an instance.
-
-SUGGESTIONS = 6
-"""The maximum number of existing names that are listed for an unknown one."""
-
-
 class ResolutionError(Exception):
-    """A name leads nowhere."""
+    """A name can't be resolved."""
 
 
 class UnknownNameError(ResolutionError):
-    """The region has no such name. `existing`: names that it has, the most similar first."""
+    """The zone has no such name. `existing` lists names that it has, the most similar first."""
 
     def __init__(self, name: str, existing: tuple[str, ...]) -> None:
         super().__init__(f"The region has no endpoint named {name}.")
@@ -99,7 +92,7 @@ class UnknownNameError(ResolutionError):
 
 
 class NoTargetError(ResolutionError):
-    """The name exists, but no instance is behind it. The message says why."""
+    """The name exists, but resolves to no instance. The message says why."""
 
     def __init__(self, name: str, reason: str) -> None:
         super().__init__(reason or "no instance is a member of the endpoint")
@@ -107,10 +100,15 @@ class NoTargetError(ResolutionError):
 
 
 class Resolver:
-    """Answers names from a zone. Safe to share between threads.
+    """Resolves names from a zone and caches the answers, as real resolvers do. Thread-safe.
 
-    `ttl` returns the seconds of real time for which an answer is valid. It is called at each lookup, so a new
-    setting takes effect at once, even for earlier answers. `now` is a clock in seconds.
+    An answer is cached for one TTL. Until it expires, all clients get the same answer, even if the zone has changed
+    (FACTS 3.16). So, as on Aurora, the writer endpoint may resolve to the old writer for one TTL after a failover,
+    and all connections to the reader endpoint within one TTL reach the same reader (FACTS 3.9, 3.10). Unknown names
+    and names without an instance aren't cached.
+
+    `ttl` returns the TTL in real seconds. It is called at each lookup, so a new setting also applies to answers that
+    are already cached. `now` is a clock in seconds.
     """
 
     def __init__(
@@ -125,69 +123,73 @@ class Resolver:
         self._rng = rng or random.Random()
         self._now = now
         self._lock = threading.Lock()
-        self._answers: dict[str, tuple[float, Target]] = {}
-        self._kept: frozenset[str] = frozenset()
+        self._cache: dict[str, tuple[float, Target]] = {}
+        self._pinned: frozenset[str] = frozenset()
 
     def resolve(self, name: str) -> Target:
-        """The instance that `name` leads to, in upper or lower case.
+        """Return the instance that `name` resolves to, ignoring case.
 
-        Raises UnknownNameError or NoTargetError.
+        Raise UnknownNameError or NoTargetError.
         """
-        name = normal(name)
+        name = normalize_host(name)
         with self._lock:
             now, ttl = self._now(), self._ttl()
-            if answer := self._answers.get(name):
-                since, target = answer
-                if now - since < ttl or name in self._kept:
-                    return self._today(name, target)
-            record = self.zone.find(name)
+            if cached := self._cache.get(name):
+                cached_at, target = cached
+                if now - cached_at < ttl or name in self._pinned:
+                    return self._refresh_target(name, target)
+            record = self.zone.find_record(name)
             if record is not None and record.targets:
                 target = self._rng.choice(record.targets)
                 # Expired answers are removed here, so that the names of deleted clusters don't accumulate.
-                self._answers = {
-                    old: given
-                    for old, given in self._answers.items()
-                    if now - given[0] < ttl or old in self._kept
+                self._cache = {
+                    cached_name: entry
+                    for cached_name, entry in self._cache.items()
+                    if now - entry[0] < ttl or cached_name in self._pinned
                 }
-                self._answers[name] = (now, target)
+                self._cache[name] = (now, target)
                 return target
         if record is not None:
-            raise NoTargetError(name, record.fallback)
-        alike = difflib.get_close_matches(name, self.zone.names(), n=SUGGESTIONS, cutoff=0.0)
-        raise UnknownNameError(name, tuple(alike))
+            raise NoTargetError(name, record.empty_reason)
+        similar = difflib.get_close_matches(name, self.zone.names(), n=MAX_SUGGESTIONS, cutoff=0.0)
+        raise UnknownNameError(name, tuple(similar))
 
-    def port(self, name: str) -> int | None:
-        """The endpoint's present port, if it has its own. It isn't cached, because DNS has no ports."""
-        record = self.zone.find(name)
+    def endpoint_port(self, name: str) -> int | None:
+        """Return the endpoint's current port, or None if it has none. It isn't cached, because DNS has no ports."""
+        record = self.zone.find_record(name)
         return record.port if record is not None else None
 
-    def drops(self, name: str, target: Target) -> bool:
-        """Whether packets to a target are lost now. That isn't cached."""
-        return self._today(name, target).drops
+    def drops_packets(self, name: str, target: Target) -> bool:
+        """Return whether packets to a target are currently lost. This isn't cached."""
+        return self._refresh_target(name, target).drops_packets
 
-    def _today(self, name: str, target: Target) -> Target:
-        """The same instance as it's reached now. DNS keeps an instance's address, not what is before its server."""
-        record = self.zone.find(name)
-        same = (each for each in (record.targets if record else ()) if each.instance == target.instance)
-        return next(same, target)
+    def _refresh_target(self, name: str, target: Target) -> Target:
+        """Return the zone's current target for the same instance, if it has one.
 
-    def keep(self, names: Iterable[str]) -> None:
-        """Keep the present answers for these names until `release`, like a cache that ignores the TTL."""
-        asked = [normal(name) for name in names]
-        for name in asked:
+        The cache only fixes which instance a name resolves to, not which listener is in front of its server.
+        """
+        record = self.zone.find_record(name)
+        matches = (
+            current for current in (record.targets if record else ()) if current.instance == target.instance
+        )
+        return next(matches, target)
+
+    def pin_answers(self, names: Iterable[str]) -> None:
+        """Keep the current answers for these names until `unpin_answers`, like a cache that ignores the TTL."""
+        hosts = [normalize_host(name) for name in names]
+        for name in hosts:
             with suppress(ResolutionError):
                 self.resolve(name)
         with self._lock:
-            self._kept |= set(asked)
+            self._pinned |= set(hosts)
 
-    def release(self, names: Iterable[str]) -> None:
-        """Forget the addresses kept for these names."""
+    def unpin_answers(self, names: Iterable[str]) -> None:
+        """Unpin these names and drop their cached answers."""
         with self._lock:
-            asked = {normal(name) for name in names}
-            self._kept -= asked
-            self._answers = {name: given for name, given in self._answers.items() if name not in asked}
+            hosts = {normalize_host(name) for name in names}
+            self._pinned -= hosts
+            self._cache = {name: entry for name, entry in self._cache.items() if name not in hosts}
 
-    def flush(self) -> None:
-        """Forget every answer, like a client with a new cache."""
+    def flush_cache(self) -> None:
         with self._lock:
-            self._answers.clear()
+            self._cache.clear()

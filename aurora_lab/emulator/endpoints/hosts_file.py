@@ -1,7 +1,7 @@
-"""The region's endpoints in this machine's hosts file, between two marker lines.
+"""Maintains a block with the region's endpoints in this machine's hosts file.
 
-Drivers other than libpq look up an endpoint's name themselves. No DNS server knows it, but the hosts file
-can. Every line outside the markers stays as it is.
+Drivers other than libpq resolve an endpoint's name themselves, and no DNS server knows it. The block is enclosed in
+two marker lines, and every line outside them is left unchanged.
 """
 
 from __future__ import annotations
@@ -14,75 +14,74 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
 
-FILE = Path("/etc/hosts")
-BEGIN, END = "# aurora-lab begin", "# aurora-lab end"
-READABLE = 0o644
+HOSTS_PATH = Path("/etc/hosts")
+BEGIN_MARKER, END_MARKER = "# aurora-lab begin", "# aurora-lab end"
+DEFAULT_MODE = 0o644
 
 
 class MarkerError(Exception):
-    """The markers were changed, so it isn't clear which lines are the lab's."""
+    """The marker lines aren't paired, so it is unclear which lines belong to the lab."""
 
 
-def lines(addresses: Mapping[str, str]) -> list[str]:
+def format_entries(addresses: Mapping[str, str]) -> list[str]:
     return [f"{address} {name}" for name, address in sorted(addresses.items())]
 
 
-def without(text: str) -> str:
-    """A hosts file's text without the lab's lines and their markers. Raises MarkerError."""
-    kept: list[str] = []
+def remove_lab_block(text: str) -> str:
+    """Return a hosts file's text without the lab's lines and their markers. Raise MarkerError."""
+    other_lines: list[str] = []
     inside = False
     # Not splitlines, because only a newline ends a line here, perhaps after a carriage return.
     for line in text.split("\n"):
         marker = line.rstrip("\r")
-        if marker == (END if inside else BEGIN):
+        if marker == (END_MARKER if inside else BEGIN_MARKER):
             inside = not inside
-        elif marker in (BEGIN, END):
-            raise MarkerError(f"the line {marker!r} is without its other one")
+        elif marker in (BEGIN_MARKER, END_MARKER):
+            raise MarkerError(f"the line {marker!r} has no matching marker")
         elif not inside:
-            kept.append(line)
+            other_lines.append(line)
     if inside:
-        raise MarkerError(f"the line {BEGIN!r} is without its other one")
-    return "\n".join(kept)
+        raise MarkerError(f"the line {BEGIN_MARKER!r} has no matching marker")
+    return "\n".join(other_lines)
 
 
-def with_lines(text: str, ours: Iterable[str]) -> str:
-    """A hosts file's text with these lines in place of the lab's earlier ones. Raises MarkerError."""
-    before = without(text)
-    if before and not before.endswith("\n"):
-        before += "\n"
-    return before + "".join(f"{line}\n" for line in (BEGIN, *ours, END))
+def replace_lab_block(text: str, entries: Iterable[str]) -> str:
+    """Return a hosts file's text with `entries` as the lab's block. Raise MarkerError."""
+    other_text = remove_lab_block(text)
+    if other_text and not other_text.endswith("\n"):
+        other_text += "\n"
+    return other_text + "".join(f"{line}\n" for line in (BEGIN_MARKER, *entries, END_MARKER))
 
 
-def read(file: Path) -> str:
-    """The file's text, which keeps every byte for `write`. Raises OSError."""
+def read_hosts(file: Path) -> str:
+    """Return the file's text, decoded so that `write_hosts` restores every byte. Raise OSError."""
     return file.read_bytes().decode("utf-8", "surrogateescape") if file.exists() else ""
 
 
-def write(file: Path, text: str) -> None:
-    """Replace the file's text. It always has either the old text or the new one. Raises OSError."""
+def write_hosts(file: Path, text: str) -> None:
+    """Replace the file's text atomically. Raise OSError."""
     file, data = file.resolve(), text.encode("utf-8", "surrogateescape")
     handle, name = tempfile.mkstemp(dir=file.parent, prefix=f".{file.name}.")
-    new = Path(name)
+    temporary = Path(name)
     try:
-        with os.fdopen(handle, "wb") as opened:
-            opened.write(data)
-            opened.flush()
-            os.fsync(opened.fileno())
-        _make_alike(new, file)
-        new.replace(file)
+        with os.fdopen(handle, "wb") as stream:
+            stream.write(data)
+            stream.flush()
+            os.fsync(stream.fileno())
+        _copy_owner_and_mode(temporary, file)
+        temporary.replace(file)
     except OSError as error:
         with suppress(OSError):
-            new.unlink()
+            temporary.unlink()
         if error.errno != errno.EBUSY:
             raise
         # In a container, the file is a mount, which can be written to but not replaced.
         file.write_bytes(data)
 
 
-def _make_alike(new: Path, old: Path) -> None:
-    """Give a file another one's owner and permissions."""
+def _copy_owner_and_mode(new: Path, old: Path) -> None:
     if not old.exists():
-        new.chmod(READABLE)
+        new.chmod(DEFAULT_MODE)
         return
     shutil.copystat(old, new)
     owner = old.stat()

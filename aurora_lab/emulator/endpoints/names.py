@@ -1,4 +1,4 @@
-"""The host names of a region's endpoints: how to make them, and how to read them.
+"""Builds and parses the host names of a region's endpoints.
 
 All endpoints of one account in one region share one opaque label, the customer DNS identifier (FACTS 3.5).
 The label's prefix depends on the kind of endpoint (FACTS 3.1 to 3.4):
@@ -17,8 +17,14 @@ import re
 from enum import StrEnum
 from typing import NamedTuple
 
-DOMAIN = "rds.amazonaws.com"
+RDS_DOMAIN = "rds.amazonaws.com"
 DSQL_DOMAIN = "on.aws"
+
+# The identifier has no hyphen, so its label's prefix is unambiguous.
+_HOST_PATTERN = re.compile(
+    r"(?P<name>[a-z0-9-]+)\.(?P<prefix>cluster-(?:ro-|custom-)?)?(?P<dns_id>[a-z0-9]+)"
+    r"\.(?P<region>[a-z0-9-]+)\." + re.escape(RDS_DOMAIN)
+)
 
 
 class EndpointKind(StrEnum):
@@ -36,15 +42,9 @@ LABEL_PREFIXES = {
 }
 """The prefix of the DNS identifier in its label, for each kind."""
 
-# The identifier has no hyphen, so its label's prefix is unambiguous.
-_HOST = re.compile(
-    r"(?P<name>[a-z0-9-]+)\.(?P<prefix>cluster-(?:ro-|custom-)?)?(?P<dns_id>[a-z0-9]+)"
-    r"\.(?P<region>[a-z0-9-]+)\." + re.escape(DOMAIN)
-)
-
 
 class HostName(NamedTuple):
-    """The parts of a host name. `name`: the cluster, the custom endpoint or the instance."""
+    """The parts of an endpoint's host name. `name` identifies the cluster, custom endpoint or instance."""
 
     kind: EndpointKind
     name: str
@@ -53,57 +53,57 @@ class HostName(NamedTuple):
 
 
 def cluster_endpoint(name: str, dns_id: str, region: str) -> str:
-    """The writer endpoint of the cluster `name` (FACTS 3.1)."""
-    return _host(EndpointKind.WRITER, name, dns_id, region)
+    """Return the host name of the cluster's writer endpoint (FACTS 3.1)."""
+    return _format_host(EndpointKind.WRITER, name, dns_id, region)
 
 
 def reader_endpoint(name: str, dns_id: str, region: str) -> str:
-    """The reader endpoint of the cluster `name` (FACTS 3.2)."""
-    return _host(EndpointKind.READER, name, dns_id, region)
+    """Return the host name of the cluster's reader endpoint (FACTS 3.2)."""
+    return _format_host(EndpointKind.READER, name, dns_id, region)
 
 
 def custom_endpoint(name: str, dns_id: str, region: str) -> str:
-    """The custom endpoint `name` (FACTS 3.4)."""
-    return _host(EndpointKind.CUSTOM, name, dns_id, region)
+    """Return the host name of the custom endpoint `name` (FACTS 3.4)."""
+    return _format_host(EndpointKind.CUSTOM, name, dns_id, region)
 
 
 def instance_endpoint(name: str, dns_id: str, region: str) -> str:
-    """The endpoint of the instance `name`; it stays when the instance changes its role (FACTS 3.3)."""
-    return _host(EndpointKind.INSTANCE, name, dns_id, region)
+    """Return the instance's host name, which doesn't change with its role (FACTS 3.3)."""
+    return _format_host(EndpointKind.INSTANCE, name, dns_id, region)
 
 
 def global_endpoint(name: str, dns_id: str) -> str:
-    """The writer endpoint of the global database `name`, in whichever Region its writer is (FACTS 3.6)."""
-    return normal(f"{name}.global-{dns_id}.global.{DOMAIN}")
+    """Return the host name of a global database's writer, which is the same in every Region (FACTS 3.6)."""
+    return normalize_host(f"{name}.global-{dns_id}.global.{RDS_DOMAIN}")
 
 
-def proxy_endpoint(name: str, dns_id: str, region: str, *, own: bool = False) -> str:
-    """An endpoint of an RDS proxy: its default one or, with `own`, the further endpoint `name`."""
-    return normal(f"{name}{'.endpoint' if own else ''}.proxy-{dns_id}.{region}.{DOMAIN}")
+def proxy_endpoint(name: str, dns_id: str, region: str, *, additional: bool = False) -> str:
+    """Return the host name of an RDS proxy's default endpoint, or of the `additional` endpoint `name`."""
+    return normalize_host(f"{name}{'.endpoint' if additional else ''}.proxy-{dns_id}.{region}.{RDS_DOMAIN}")
 
 
 def dsql_domain(region: str) -> str:
-    """The end of the names of a region's DSQL clusters."""
+    """Return the domain of a Region's DSQL clusters."""
     return f"dsql.{region}.{DSQL_DOMAIN}"
 
 
 def dsql_endpoint(identifier: str, region: str) -> str:
-    return normal(f"{identifier}.{dsql_domain(region)}")
+    return normalize_host(f"{identifier}.{dsql_domain(region)}")
 
 
-def normal(host: str) -> str:
-    """A host name as the region writes it: lower case, without the dot of a fully qualified name."""
+def normalize_host(host: str) -> str:
+    """Return the host name in lower case and without a trailing dot."""
     return host.lower().removesuffix(".")
 
 
-def is_aurora(host: str) -> bool:
-    """Whether a host name is in the domains of AWS's databases, whatever it leads to."""
-    return normal(host).endswith((f".{DOMAIN}", f".{DSQL_DOMAIN}"))
+def is_aws_database_host(host: str) -> bool:
+    """Return whether a host name is in the domain of RDS or DSQL. The endpoint needn't exist."""
+    return normalize_host(host).endswith((f".{RDS_DOMAIN}", f".{DSQL_DOMAIN}"))
 
 
-def parse(host: str) -> HostName | None:
-    """The parts of an endpoint's host name, in any case; None if it isn't one."""
-    match = _HOST.fullmatch(normal(host))
+def parse_host_name(host: str) -> HostName | None:
+    """Split an endpoint's host name into its parts, ignoring case. Return None for any other name."""
+    match = _HOST_PATTERN.fullmatch(normalize_host(host))
     if match is None:
         return None
     prefix = match["prefix"] or ""
@@ -111,5 +111,5 @@ def parse(host: str) -> HostName | None:
     return HostName(kind, match["name"], match["dns_id"], match["region"])
 
 
-def _host(kind: EndpointKind, name: str, dns_id: str, region: str) -> str:
-    return normal(f"{name}.{LABEL_PREFIXES[kind]}{dns_id}.{region}.{DOMAIN}")
+def _format_host(kind: EndpointKind, name: str, dns_id: str, region: str) -> str:
+    return normalize_host(f"{name}.{LABEL_PREFIXES[kind]}{dns_id}.{region}.{RDS_DOMAIN}")

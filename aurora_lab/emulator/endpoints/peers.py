@@ -1,7 +1,7 @@
-"""Finds the user at the other end of a connection: Linux knows it for connections within this machine.
+"""Identifies the Unix user at the other end of a local TCP connection. Works only on Linux.
 
-Clients of the region use dummy keys, and passwords from the lessons. So the region excludes other users of
-the machine by their user ids, not by their credentials.
+Clients of the region use dummy keys, and passwords from the lessons. So the region keeps out other users of the
+machine by their user ids, not by their credentials.
 """
 
 from __future__ import annotations
@@ -16,70 +16,70 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
-GONE = -1
-"""Stands for the user if the other end was closed before it could be identified."""
+CLOSED_PEER_UID = -1
+"""The user id reported for a peer that closed its socket before it could be identified."""
 
-SOCK_DIAG, BY_FAMILY, REQUEST = 4, 20, 1
-"""Netlink's numbers: the protocol, the type of request and answer, and a request's flag."""
-_HEADER, _ASKED = struct.Struct("=LHHLL"), struct.Struct("=BBBBL")
-_PORTS, _REST = struct.Struct("!HH"), struct.Struct("=LLL")
-_FOUND = struct.Struct("=LLLLL")
-"""The fields after the address: expiry, bytes to read and to send, user, and inode."""
-_ADDRESS_BYTES = 48
+NETLINK_SOCK_DIAG, SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST = 4, 20, 1
+"""See sock_diag(7)."""
+_NLMSGHDR, _INET_DIAG_REQ_HEAD = struct.Struct("=LHHLL"), struct.Struct("=BBBBL")
+_SOCKID_PORTS, _SOCKID_TAIL = struct.Struct("!HH"), struct.Struct("=LLL")
+_INET_DIAG_MSG_TAIL = struct.Struct("=LLLLL")
+"""The fields after the socket id: expiry, receive queue, send queue, user id and inode."""
+_SOCKID_BYTES = 48
 
-admits: Callable[[int], bool] = lambda _user: False  # noqa: E731
-"""Whether this process serves a user other than its own and root. Set when the region starts."""
+is_guest: Callable[[int], bool] = lambda _user: False  # noqa: E731
+"""Return whether a user id other than the owner's and root's is allowed. Set when the region starts."""
 
 
-def stranger(connection: socket.socket) -> int | None:
-    """The user at the other end of an accepted connection, if the region doesn't serve them.
+def unauthorized_peer_uid(connection: socket.socket) -> int | None:
+    """Return the user id of an accepted connection's peer, if that user may not use the region.
 
-    None if it does, or if the user can't be identified, as on macOS.
+    Return None if the user is allowed, or can't be identified, as on macOS.
     """
     if connection.family != socket.AF_INET:
         return None
     try:
         local, peer = connection.getsockname(), connection.getpeername()
     except OSError:
-        return GONE
-    user = user_of(peer, local)
-    return None if user is None or _is_served(user) else user
+        return CLOSED_PEER_UID
+    uid = socket_owner_uid(peer, local)
+    return None if uid is None or _is_allowed(uid) else uid
 
 
-def name_of(user: int) -> str:
-    """The name of a user of this machine, or the number if there is none."""
+def user_name(uid: int) -> str:
+    """Return the login name for a user id, or the id as a string if it has no name."""
     with suppress(KeyError, OverflowError):
-        return pwd.getpwuid(user).pw_name
-    return str(user)
+        return pwd.getpwuid(uid).pw_name
+    return str(uid)
 
 
-def why_refused(user: int) -> tuple[str, str]:
-    """The message for a refused user: the reason, and what to do."""
-    owner = name_of(os.geteuid())
+def access_denied_message(uid: int) -> tuple[str, str]:
+    """Return the error message and the hint for a user who may not use the region."""
+    owner = user_name(os.geteuid())
     return (
         f"this local Aurora region belongs to another user of this machine, {owner}",
-        f"Start one of your own with `aurora-lab start`. {owner} can let you in with the line `user {name_of(user)}` "
+        f"Start one of your own with `aurora-lab start`. {owner} can let you in with the line `user {user_name(uid)}` "
         "in the file `guests` in the region's folder.",
     )
 
 
-def _is_served(user: int) -> bool:
-    if user in (0, os.geteuid()):
+def _is_allowed(uid: int) -> bool:
+    if uid in (0, os.geteuid()):
         return True
-    # The user who has started the region with sudo may also use it without.
-    by_sudo = os.geteuid() == 0 and os.environ.get("SUDO_UID") == str(user)
-    return user != GONE and (by_sudo or admits(user))
+    # A user who started the region with sudo may also use it without sudo.
+    is_sudo_user = os.geteuid() == 0 and os.environ.get("SUDO_UID") == str(uid)
+    return uid != CLOSED_PEER_UID and (is_sudo_user or is_guest(uid))
 
 
-def user_of(end: tuple[str, int], other: tuple[str, int]) -> int | None:
-    """The user of the socket at `end` of a TCP connection over IPv4's loopback; None if unknown."""
-    if sys.platform != "linux" or not _is_loopback(end[0]):
+def socket_owner_uid(local: tuple[str, int], remote: tuple[str, int]) -> int | None:
+    """Return the user id that owns the `local` end of an IPv4 loopback TCP connection, or None if unknown."""
+    if sys.platform != "linux" or not _is_loopback(local[0]):
         return None
-    found = None
+    uid = None
     with suppress(OSError):
-        found = _ask_kernel(end, other)
-    # Not every kernel supports the request. The table in /proc takes longer with each connection.
-    return _read_table(end, other) if found is None else found
+        uid = _uid_from_sock_diag(local, remote)
+    # Not every kernel supports sock_diag. /proc is only the fallback, because it gets slower with each connection.
+    return _uid_from_proc_net(local, remote) if uid is None else uid
 
 
 def _is_loopback(host: str) -> bool:
@@ -90,39 +90,42 @@ def _is_loopback(host: str) -> bool:
     return address.version == 4 and address.is_loopback
 
 
-def _ask_kernel(end: tuple[str, int], other: tuple[str, int]) -> int | None:
-    """The kernel's answer; None if it knows no such socket, or no such requests. Raises OSError."""
-    question = (
-        _ASKED.pack(socket.AF_INET, socket.IPPROTO_TCP, 0, 0, 0xFFFFFFFF)
-        + _PORTS.pack(end[1], other[1])
-        + socket.inet_aton(end[0]).ljust(16, b"\0")
-        + socket.inet_aton(other[0]).ljust(16, b"\0")
-        + _REST.pack(0, 0xFFFFFFFF, 0xFFFFFFFF)  # any interface, no cookie
+def _uid_from_sock_diag(local: tuple[str, int], remote: tuple[str, int]) -> int | None:
+    """Return None if the kernel has no such socket, or doesn't support sock_diag. Raise OSError."""
+    request = (
+        _INET_DIAG_REQ_HEAD.pack(socket.AF_INET, socket.IPPROTO_TCP, 0, 0, 0xFFFFFFFF)
+        + _SOCKID_PORTS.pack(local[1], remote[1])
+        + socket.inet_aton(local[0]).ljust(16, b"\0")
+        + socket.inet_aton(remote[0]).ljust(16, b"\0")
+        + _SOCKID_TAIL.pack(0, 0xFFFFFFFF, 0xFFFFFFFF)  # any interface, no cookie
     )
-    with socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, SOCK_DIAG) as kernel:
-        kernel.sendto(_HEADER.pack(_HEADER.size + len(question), BY_FAMILY, REQUEST, 1, 0) + question, (0, 0))
-        answer = kernel.recv(4096, socket.MSG_DONTWAIT)
-    if _HEADER.unpack_from(answer)[1] != BY_FAMILY:
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, NETLINK_SOCK_DIAG) as netlink:
+        netlink.sendto(
+            _NLMSGHDR.pack(_NLMSGHDR.size + len(request), SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST, 1, 0) + request,
+            (0, 0),
+        )
+        response = netlink.recv(4096, socket.MSG_DONTWAIT)
+    if _NLMSGHDR.unpack_from(response)[1] != SOCK_DIAG_BY_FAMILY:
         return None
-    *_, user, inode = _FOUND.unpack_from(answer, _HEADER.size + 4 + _ADDRESS_BYTES)
+    *_, uid, inode = _INET_DIAG_MSG_TAIL.unpack_from(response, _NLMSGHDR.size + 4 + _SOCKID_BYTES)
     # A socket that its program has closed has no inode any more, and appears to be root's.
-    return int(user) if inode else GONE
+    return int(uid) if inode else CLOSED_PEER_UID
 
 
-def _read_table(end: tuple[str, int], other: tuple[str, int]) -> int | None:
-    """The user in the tables in /proc. The second one has IPv6 sockets that are used for IPv4."""
-    wanted = (_as_in_table(end), _as_in_table(other))
-    seen = False
+def _uid_from_proc_net(local: tuple[str, int], remote: tuple[str, int]) -> int | None:
+    """Look the socket up in /proc/net/tcp, and in tcp6, which lists IPv6 sockets that are used for IPv4."""
+    addresses = (_format_proc_address(local), _format_proc_address(remote))
+    has_table = False
     for name in ("tcp", "tcp6"):
         with suppress(OSError), Path("/proc/net", name).open(encoding="ascii") as table:
-            seen = True
+            has_table = True
             for line in table:
-                words = line.split()
-                if len(words) > 9 and (words[1][-13:], words[2][-13:]) == wanted:
-                    return int(words[7]) if words[9] != "0" else GONE
-    return GONE if seen else None
+                columns = line.split()
+                if len(columns) > 9 and (columns[1][-13:], columns[2][-13:]) == addresses:
+                    return int(columns[7]) if columns[9] != "0" else CLOSED_PEER_UID
+    return CLOSED_PEER_UID if has_table else None
 
 
-def _as_in_table(address: tuple[str, int]) -> str:
+def _format_proc_address(address: tuple[str, int]) -> str:
     (number,) = struct.unpack("=L", socket.inet_aton(address[0]))
     return f"{number:08X}:{address[1]:04X}"

@@ -1,7 +1,7 @@
-"""Refuses a connection with a readable reason: a PostgreSQL ErrorResponse, inside TLS for a TLS client.
+"""The errors with which the router refuses a connection: a PostgreSQL ErrorResponse, inside TLS if needed.
 
-The SQLSTATEs are chosen by clients' reactions. At 57P03 (cannot_connect_now), libpq tries the next host in a
-list, and the AWS drivers assume a network failure; both are right for an instance that doesn't answer.
+The SQLSTATEs are chosen for how clients react to them. On 57P03 (cannot_connect_now), libpq tries the next host in
+its list, and the AWS drivers assume a network failure. Both are right for an instance that doesn't respond.
 """
 
 from __future__ import annotations
@@ -11,44 +11,50 @@ from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
 
+from aurora_lab.emulator.endpoints.client_hello import MAX_BUFFERED_BYTES
 from aurora_lab.emulator.endpoints.dns import NoTargetError, Target, UnknownNameError
-from aurora_lab.emulator.endpoints.names import parse
-from aurora_lab.emulator.endpoints.opening import MAX_BYTES, Gone, Opening, PlainStartup, Violation
-from aurora_lab.emulator.endpoints.peers import why_refused
+from aurora_lab.emulator.endpoints.handshake import (
+    ClientDisconnected,
+    HandshakeParser,
+    PlainStartup,
+    ProtocolViolation,
+)
+from aurora_lab.emulator.endpoints.names import parse_host_name
+from aurora_lab.emulator.endpoints.peers import access_denied_message
 
 ALPN_PROTOCOL = "postgresql"
 
-# A fatal alert decode_error (RFC 8446, 6), the only possible answer in the middle of a broken hello.
+# The fatal alert decode_error (RFC 8446, 6), the only possible response to a malformed ClientHello.
 DECODE_ERROR_ALERT = bytes([21, 3, 1, 0, 2, 2, 50])
 
 
-class Reason(StrEnum):
-    """Why a connection was refused; the keys of the router's statistics."""
+class RefusalReason(StrEnum):
+    """The values are the keys of `RouterStatistics.refused`."""
 
-    STRANGER = "another user of the machine"
+    UNAUTHORIZED_USER = "another user of the machine"
     NO_TLS = "no TLS"
     NO_SERVER_NAME = "no server name"
     UNKNOWN_NAME = "unknown name"
     NO_TARGET = "nothing behind the name"
-    OTHER_PORT = "endpoint on another port"
+    WRONG_PORT = "endpoint on another port"
     NOT_ACCEPTING = "instance not accepting connections"
     BACKEND_WITHOUT_TLS = "instance without TLS"
-    PROTOCOL = "protocol violation"
-    TOO_SLOW = "opening too slow"
-    TOO_MANY = "too many connections"
+    PROTOCOL_VIOLATION = "protocol violation"
+    HANDSHAKE_TIMEOUT = "opening too slow"
+    TOO_MANY_CONNECTIONS = "too many connections"
 
 
 @dataclass(frozen=True, slots=True)
 class Refusal:
     """One refused connection: the fields of PostgreSQL's ErrorResponse. The severity is always FATAL."""
 
-    reason: Reason
+    reason: RefusalReason
     sqlstate: str
     message: str
     hint: str = ""
 
     def encode(self) -> bytes:
-        """The ErrorResponse in the protocol's form."""
+        """Return the ErrorResponse in wire format."""
         fields = {"S": "FATAL", "V": "FATAL", "C": self.sqlstate, "M": self.message, "H": self.hint}
         body = b"".join(
             kind.encode() + text.replace("\0", "").encode() + b"\0" for kind, text in fields.items() if text
@@ -56,28 +62,28 @@ class Refusal:
         return b"E" + (len(body) + 5).to_bytes(4, "big") + body + b"\0"
 
 
-def no_tls(startup: PlainStartup, client: str) -> Refusal:
-    """The client wants no TLS. The message is the server's own if TLS is required (FACTS 3.27)."""
+def tls_required_error(startup: PlainStartup, client_host: str) -> Refusal:
+    """Refuse a client without TLS, with the message of a server that requires TLS (FACTS 3.27)."""
     user = startup.parameters.get("user", "")
     database = startup.parameters.get("database") or user
     return Refusal(
-        Reason.NO_TLS,
+        RefusalReason.NO_TLS,
         "28000",
-        f'no pg_hba.conf entry for host "{client}", user "{user}", database "{database}", no encryption',
+        f'no pg_hba.conf entry for host "{client_host}", user "{user}", database "{database}", no encryption',
         "Connect with TLS: sslmode=verify-full, or at least sslmode=require. "
         "The TLS server name is also what leads to your instance.",
     )
 
 
-def stranger(user: int) -> Refusal:
-    """The client is another user's program: it must not get in with a master password from the lessons."""
-    return Refusal(Reason.STRANGER, "28000", *why_refused(user))
+def unauthorized_user_error(uid: int) -> Refusal:
+    """Refuse another Unix user, who could otherwise log in with a master password from the lessons."""
+    return Refusal(RefusalReason.UNAUTHORIZED_USER, "28000", *access_denied_message(uid))
 
 
-def no_server_name() -> Refusal:
-    """The client's TLS has no host name (SNI): the host is an address, or the client is too old."""
+def missing_sni_error() -> Refusal:
+    """Refuse a TLS client without a server name (SNI). Its host is an IP address, or the client is too old."""
     return Refusal(
-        Reason.NO_SERVER_NAME,
+        RefusalReason.NO_SERVER_NAME,
         "08004",
         "unable to accept connection, sni was not received",
         "Use the endpoint's name as the host, not an IP address: "
@@ -87,70 +93,75 @@ def no_server_name() -> Refusal:
     )
 
 
-def unknown_name(error: UnknownNameError) -> Refusal:
-    """No endpoint has this name. With real DNS, the client itself would report that, with this message."""
+def unknown_name_error(error: UnknownNameError) -> Refusal:
+    """Refuse an unknown endpoint, with the message that the client itself would print with real DNS."""
     if error.existing:
         hint = "Check the name. These exist: " + ", ".join(error.existing) + "."
     else:
         hint = "This region has no endpoint yet. Create a cluster first: aws rds create-db-cluster."
-    if parse(error.name) is None:
+    if parse_host_name(error.name) is None:
         hint = "An endpoint is named NAME.cluster-ID.REGION.rds.amazonaws.com. " + hint
     message = f'could not translate host name "{error.name}" to address: Name or service not known'
-    return Refusal(Reason.UNKNOWN_NAME, "08001", message, hint)
+    return Refusal(RefusalReason.UNKNOWN_NAME, "08001", message, hint)
 
 
-def no_target(error: NoTargetError) -> Refusal:
-    return Refusal(Reason.NO_TARGET, "57P03", f"no instance is behind {error.name} now: {error}")
+def no_target_error(error: NoTargetError) -> Refusal:
+    return Refusal(RefusalReason.NO_TARGET, "57P03", f"no instance is behind {error.name} now: {error}")
 
 
-def other_port(name: str, port: int, asked: int) -> Refusal:
-    """The endpoint has another port; on AWS, the client's system would report that."""
+def wrong_port_error(name: str, port: int, requested_port: int) -> Refusal:
+    """Refuse a connection to the wrong port. On AWS, the client's operating system would report this."""
     return Refusal(
-        Reason.OTHER_PORT,
+        RefusalReason.WRONG_PORT,
         "08001",
-        f"connection refused: {name} accepts connections on port {port}, not on {asked}",
+        f"connection refused: {name} accepts connections on port {port}, not on {requested_port}",
         f"Connect with port={port}, as `aws rds describe-db-clusters` and describe-db-instances show it.",
     )
 
 
-def not_accepting(name: str, target: Target, trouble: str) -> Refusal:
+def backend_unavailable_error(name: str, target: Target, cause: str) -> Refusal:
     return Refusal(
-        Reason.NOT_ACCEPTING,
+        RefusalReason.NOT_ACCEPTING,
         "57P03",
-        f'the instance "{target.instance}" is not accepting connections: {trouble}',
-        f"{name} led to this instance. After a failover or a restart an old answer may lead there "
-        "for as long as the name's TTL: try again. If it stays so, `aurora-lab status` says why.",
+        f'the instance "{target.instance}" is not accepting connections: {cause}',
+        (
+            f"{name} resolved to this instance. After a failover or a restart, DNS may return the old instance until "
+            "the name's TTL expires: try again. If the error persists, `aurora-lab status` says why."
+        ),
     )
 
 
-def backend_without_tls(target: Target) -> Refusal:
+def backend_without_tls_error(target: Target) -> Refusal:
     return Refusal(
-        Reason.BACKEND_WITHOUT_TLS,
+        RefusalReason.BACKEND_WITHOUT_TLS,
         "08004",
         f'the instance "{target.instance}" does not support TLS',
         "Its server runs with ssl = off. Reboot the instance to have its configuration written again.",
     )
 
 
-def protocol_violation(violation: Violation) -> Refusal:
+def protocol_violation_error(violation: ProtocolViolation) -> Refusal:
     return Refusal(
-        Reason.PROTOCOL,
+        RefusalReason.PROTOCOL_VIOLATION,
         violation.sqlstate,
         violation.message,
         "This port speaks PostgreSQL's protocol. The region's HTTP address is a different one.",
     )
 
 
-def too_slow(seconds: float) -> Refusal:
+def handshake_timeout_error(seconds: float) -> Refusal:
     return Refusal(
-        Reason.TOO_SLOW, "08006", f"the connection was not opened within {seconds:g} seconds", "Try again."
+        RefusalReason.HANDSHAKE_TIMEOUT,
+        "08006",
+        f"the connection was not opened within {seconds:g} seconds",
+        "Try again.",
     )
 
 
-def too_many() -> Refusal:
-    """The process has no file descriptor left for one more connection."""
+def too_many_connections_error() -> Refusal:
+    """Refuse a connection because the process has no file descriptor left."""
     return Refusal(
-        Reason.TOO_MANY,
+        RefusalReason.TOO_MANY_CONNECTIONS,
         "53300",
         "sorry, too many clients already",
         "The router cannot open more files. Close connections, or raise the limit (ulimit -n) and "
@@ -158,11 +169,11 @@ def too_many() -> Refusal:
     )
 
 
-class TlsRefusal:
-    """The server's side of TLS for a connection that is refused. No I/O: bytes in, bytes out.
+class TlsRefusalSession:
+    """The server side of a TLS session that only delivers a refusal. It transforms bytes and does no I/O.
 
-    The client may finish the handshake and send its startup packet before it gets the refusal. At that point
-    every client reads, and no sent bytes are left unread, which would reset the connection when it is closed.
+    The refusal is sent after the client's startup packet. At that point every client is reading, and none of its
+    bytes are left unread, which would reset the connection when it is closed.
     """
 
     def __init__(self, context: ssl.SSLContext, refusal: Refusal) -> None:
@@ -170,16 +181,16 @@ class TlsRefusal:
         self._incoming = ssl.MemoryBIO()
         self._outgoing = ssl.MemoryBIO()
         self._tls = context.wrap_bio(self._incoming, self._outgoing, server_side=True)
-        self._opening = Opening()
-        self._shaken = False
-        self._received = 0
+        self._parser = HandshakeParser()
+        self._tls_established = False
+        self._received_bytes = 0
         self.done = False
         """No more bytes are needed: send the last result of `receive`, then close."""
 
     def receive(self, data: bytes) -> bytes:
-        """Process the client's bytes, and return the answer. Empty `data` is the end of its stream."""
-        self._received += len(data)
-        if not data or self._received > MAX_BYTES:
+        """Process the client's bytes, and return the bytes to send back. Empty `data` means EOF."""
+        self._received_bytes += len(data)
+        if not data or self._received_bytes > MAX_BUFFERED_BYTES:
             self.done = True
             return b""
         self._incoming.write(data)
@@ -192,26 +203,26 @@ class TlsRefusal:
         return self._outgoing.read()
 
     def _step(self) -> None:
-        if not self._shaken:
+        if not self._tls_established:
             self._tls.do_handshake()
-            self._shaken = True
+            self._tls_established = True
         while not self.done:
             data = self._tls.read(4096)
-            self._opening.receive(data)
+            self._parser.receive(data)
             if not data:
-                self._opening.end()
-            event = self._opening.next_event()
+                self._parser.receive_eof()
+            event = self._parser.next_event()
             if event is None:
                 continue
             self.done = True
-            if not isinstance(event, Gone):
+            if not isinstance(event, ClientDisconnected):
                 self._tls.write(self._refusal.encode())
             # Closes TLS; raises SSLWantReadError if the client hasn't closed its side yet.
             self._tls.unwrap()
 
 
-def refusal_context(certificate: Path, key: Path) -> ssl.SSLContext:
-    """A server's TLS context from two PEM files, for `TlsRefusal`. Raises OSError if they can't be read."""
+def create_refusal_context(certificate: Path, key: Path) -> ssl.SSLContext:
+    """Create a server TLS context for `TlsRefusalSession` from two PEM files. Raise OSError if unreadable."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(certificate, key)
     # Direct TLS requires that the server confirms the protocol.

@@ -1,11 +1,13 @@
-"""The router: accepts PostgreSQL's clients, and connects each to the instance of its server name.
+"""The router: accepts database connections, and forwards each to the instance that its endpoint resolves to.
 
-A client that sends no server name is identified by the address that it connects to (see `addresses`).
+The endpoint is the TLS server name (SNI). If a client sends none, the address that it connects to identifies the
+endpoint (see `addresses.py`).
 
-TLS is end to end: the router reads the server name in the client's hello and passes all bytes on. A name is
-resolved when a connection opens; an open connection stays with its instance (FACTS 3.9, 3.19).
+TLS is end to end: the router reads the server name from the ClientHello and forwards all bytes unchanged. A name is
+resolved when a connection opens, and an open connection stays with its instance (FACTS 3.9, 3.19).
 
-A thread opens connections (asyncio, see `doorway`); a process moves the bytes of open ones (see `PumpProcess`).
+An asyncio thread handles handshakes (`Connector`). A separate process forwards established connections
+(`ForwarderProcess`).
 """
 
 from __future__ import annotations
@@ -25,58 +27,56 @@ from datetime import datetime
 from functools import partial
 from pathlib import Path
 
-from aurora_lab.emulator.endpoints.addresses import EVERYWHERE, LOOPBACK, Addresses, Door, listen
+from aurora_lab.emulator.endpoints.addresses import (
+    ALL_INTERFACES,
+    LOOPBACK,
+    EndpointListeners,
+    SocketAddress,
+    create_listener,
+)
+from aurora_lab.emulator.endpoints.connector import Connector
 from aurora_lab.emulator.endpoints.dns import Resolver
-from aurora_lab.emulator.endpoints.doorway import Doorway
-from aurora_lab.emulator.endpoints.pump import PumpProcess, PumpThread, new_pump
-from aurora_lab.emulator.endpoints.refusal import Refusal, refusal_context
+from aurora_lab.emulator.endpoints.forwarder import ForwarderThread
+from aurora_lab.emulator.endpoints.forwarder_process import ForwarderProcess, create_forwarder
+from aurora_lab.emulator.endpoints.refusal import Refusal, create_refusal_context
 from aurora_lab.emulator.runtime.timeouts import load_factor
 
-OPENING_SECONDS = 15.0
-"""How long a client may take for its opening."""
-SERVER_SECONDS = 60.0
-"""How long an instance may take to answer; PostgreSQL's own limit for a login (authentication_timeout)."""
-OPENING_AT_ONCE = 512
-"""Connections opened at the same time; more wait in the system's queue. This limits memory and files."""
-ANSWER_SECONDS = 10.0
-"""How long other threads wait for the router's own, which answers in milliseconds; longer on a busy machine."""
-OUT_OF_FILES_SECONDS = 0.1
+HANDSHAKE_TIMEOUT_SECONDS = 15.0
+BACKEND_TIMEOUT_SECONDS = 60.0
+"""How long an instance may take to respond. It equals PostgreSQL's authentication_timeout."""
+MAX_CONCURRENT_HANDSHAKES = 512
+"""Limits memory and file descriptors. Further connections wait in the listen backlog."""
+LOOP_CALL_TIMEOUT_SECONDS = 10.0
+"""How long other threads wait for the event loop, which usually takes milliseconds. Scaled by the load factor."""
+ACCEPT_RETRY_SECONDS = 0.1
 """How long to wait if the process has no file descriptor left to accept a connection."""
-FILES_WANTED = 65536
-"""The limit of open files that the process asks for: an open connection takes two or more."""
-MACOS_FILES = 10240
-"""The most that macOS grants, whatever limit it reports. It begins with 256, enough for 100 connections."""
+OPEN_FILES_LIMIT = 65536
+"""The RLIMIT_NOFILE that the process requests. Each open connection takes at least two descriptors."""
+MACOS_MAX_OPEN_FILES = 10240
+"""The highest limit that macOS grants, whatever it reports. Its default of 256 allows about 100 connections."""
 
 log = logging.getLogger(__name__)
 
 
 class PortTakenError(OSError):
-    """The router cannot listen on a port. The message says which and what to do."""
+    """The router cannot listen on a port. The message names the port and says what to do."""
 
 
 @dataclass(frozen=True, slots=True)
-class Statistics:
-    """The router's connections since it started."""
+class RouterStatistics:
+    """Connection counts since the router started."""
 
     open: Mapping[str, int]
     """Open connections by instance."""
-    opening: int
-    """Connections that are being opened."""
+    handshaking: int
+    """Connections whose handshake is in progress."""
     accepted: int
     refused: Mapping[str, int]
-    """Refused connections by reason, see `refusal.Reason`."""
+    """Refused connections by reason, see `refusal.RefusalReason`."""
 
 
 class Router:
-    """Routes PostgreSQL connections by server name.
-
-    `backends()` returns host and port of every instance's server, for cancel requests, which name none.
-    `certificate` and `key` are PEM files for the endpoints' names, for refusals; `context_for(server_name)`
-    may return a context that fits a name better (see `Authority.context_for`). `ready(instance)` returns
-    whether an instance may be connected to now; until then, the client waits. `connected(name, instance,
-    asked)` is called for every open connection, with its request's time. `by_port` has endpoints for clients
-    that use none of Aurora's names. `resolver` and callables are used from the router's thread.
-    """
+    """Routes database connections by server name."""
 
     def __init__(
         self,
@@ -86,248 +86,278 @@ class Router:
         key: Path,
         *,
         context_for: Callable[[str | None], ssl.SSLContext] | None = None,
-        ready: Callable[[str], bool] = lambda _instance: True,
-        connected: Callable[[str, str, datetime], None] = lambda _name, _instance, _asked: None,
-        by_port: Mapping[int, str] | None = None,
-        opening_seconds: float = OPENING_SECONDS,
-        server_seconds: float = SERVER_SECONDS,
+        is_ready: Callable[[str], bool] = lambda _instance: True,
+        on_connect: Callable[[str, str, datetime], None] = lambda _name, _instance, _requested_at: None,
+        endpoints_by_port: Mapping[int, str] | None = None,
+        handshake_timeout: float = HANDSHAKE_TIMEOUT_SECONDS,
+        backend_timeout: float = BACKEND_TIMEOUT_SECONDS,
     ) -> None:
+        """Configure the router. It doesn't listen until `start`.
+
+        - `backends()` returns the address of every instance's server. Cancel requests go to all, because they name
+          none.
+        - `certificate` and `key` are PEM files for the endpoints' names, used to refuse TLS clients.
+        - `context_for(server_name)` may return a TLS context that fits a name better
+          (`CertificateAuthority.tls_context`).
+        - `is_ready(instance)` returns whether an instance accepts connections now. Until it does, the client waits.
+        - `on_connect(name, instance, requested_at)` is called for every established connection.
+        - `endpoints_by_port` gives the endpoint for clients that use none of Aurora's host names.
+
+        `resolver` and the callbacks are called from the router's thread.
+        """
         self._resolver = resolver
         self._backends = backends
         self._certificate = certificate
         self._key = key
         self._context_for = context_for
-        self._ready = ready
-        self._connected = connected
-        self._by_port = by_port or {}
-        self._opening_seconds = opening_seconds
-        self._server_seconds = server_seconds
+        self._is_ready = is_ready
+        self._on_connect = on_connect
+        self._endpoints_by_port = endpoints_by_port or {}
+        self._handshake_timeout = handshake_timeout
+        self._backend_timeout = backend_timeout
         self._lock = threading.Lock()
         self._accepted = 0
         self._refused: Counter[str] = Counter()
-        self._opening: set[asyncio.Task[bool]] = set()
+        self._handshakes: set[asyncio.Task[bool]] = set()
         self._paused = False
         self._listeners: list[socket.socket] = []
         self._host = ""
-        self._addresses = Addresses(self._opened_for, self._close)
-        self._names: dict[socket.socket, str] = {}
-        """The names of the listeners that belong to one endpoint."""
+        self._endpoint_listeners = EndpointListeners(self._register_listener, self._unregister_listener)
+        self._endpoint_by_listener: dict[socket.socket, str] = {}
+        """The listeners that are dedicated to one endpoint, each with that endpoint's name."""
         self._loop: asyncio.AbstractEventLoop | None = None
         self._thread: threading.Thread | None = None
-        self._pump: PumpThread | PumpProcess | None = None
-        self._doorway: Doorway | None = None
+        self._forwarder: ForwarderThread | ForwarderProcess | None = None
+        self._connector: Connector | None = None
 
     def start(self, host: str = "127.0.0.1", port: int = 0) -> int:
-        """Listen on `host` and `port` (0: any free one); return the port.
+        """Listen on `host` and `port` (0 picks a free one), and return the port.
 
-        Raises PortTakenError, or OSError where the certificate cannot be read.
+        Raise PortTakenError, or OSError if the certificate cannot be read.
         """
         if self._loop is not None:
-            raise RuntimeError("The router runs already.")
-        default = refusal_context(self._certificate, self._key)
+            raise RuntimeError("The router is already running.")
+        default_context = create_refusal_context(self._certificate, self._key)
         listener = _listen(host, port)
         raise_file_limit()
         self._host = host
-        self._pump = new_pump()
-        self._doorway = Doorway(
+        self._forwarder = create_forwarder()
+        self._connector = Connector(
             resolver=self._resolver,
             backends=self._backends,
-            context_for=self._context_for or (lambda _name: default),
-            admit=self._pump.add,
-            ready=self._ready,
+            context_for=self._context_for or (lambda _name: default_context),
+            forward=self._forwarder.add_connection,
+            is_ready=self._is_ready,
             ports=self.ports,
-            by_port=self._by_port,
-            connected=self._connected,
-            refused=self._count_refused,
-            opening_seconds=self._opening_seconds,
-            server_seconds=self._server_seconds,
+            endpoints_by_port=self._endpoints_by_port,
+            on_connect=self._on_connect,
+            on_refusal=self._count_refusal,
+            handshake_timeout=self._handshake_timeout,
+            backend_timeout=self._backend_timeout,
         )
-        # Not the default loop, which on Windows can't give its sockets to another thread.
+        # Not the default loop, which on Windows can't hand its sockets to another thread.
         loop = asyncio.SelectorEventLoop()
         self._loop = loop
-        self._thread = threading.Thread(target=loop.run_forever, name="aurora-lab-doorway", daemon=True)
+        self._thread = threading.Thread(target=loop.run_forever, name="aurora-lab-router", daemon=True)
         self._thread.start()
-        port = self._serve(loop, listener)
-        self._resolver.zone.watch(self._names_changed)
-        self._names_changed()
+        port = self._add_listener(loop, listener)
+        self._resolver.zone.set_change_callback(self._on_zone_change)
+        self._on_zone_change()
         return port
 
     def listen(self, port: int) -> int:
-        """Listen on one more port of the same host; return the port.
+        """Listen on one more port of the same host, and return the port.
 
-        Raises PortTakenError. If the router already listens on the port, nothing changes.
+        Do nothing if the router already listens on it. Raise PortTakenError.
         """
         if self._loop is None:
-            raise RuntimeError("The router does not run.")
+            raise RuntimeError("The router is not running.")
         if port and port in self.ports():
             return port
-        return self._serve(self._loop, _listen(self._host, port))
+        return self._add_listener(self._loop, _listen(self._host, port))
 
     def ports(self) -> tuple[int, ...]:
         return tuple(listener.getsockname()[1] for listener in self._listeners)
 
-    def addresses(self) -> dict[str, str]:
-        """Every endpoint's name, with its own address or, without one, the router's."""
-        return {name: address for name, (address, _) in self.doors().items()}
+    def ip_addresses(self) -> dict[str, str]:
+        """Map each endpoint's name to its dedicated IP address, or to the router's if it has none."""
+        return {name: address for name, (address, _) in self.socket_addresses().items()}
 
-    def doors(self) -> dict[str, Door]:
-        """Every endpoint's name, with the address and port that lead there even if a client sends no name."""
+    def socket_addresses(self) -> dict[str, SocketAddress]:
+        """Map each endpoint's name to the address and port that reach it even without a TLS server name."""
 
-        async def look() -> dict[str, Door]:
-            self._follow()
-            found = {}
+        async def collect() -> dict[str, SocketAddress]:
+            self._sync_listeners()
+            addresses = {}
             for name, record in self._resolver.zone.records().items():
-                host, port = self._addresses.door(name, self._own_door())
-                # MySQL's clients expect their own port.
-                own = record.port if record.greets and record.port in self._addresses.ports(name) else port
-                found[name] = (host, own or port)
-            return dict(sorted(found.items()))
+                host, port = self._endpoint_listeners.socket_address(name, self._main_address())
+                # MySQL clients expect the endpoint's configured port.
+                endpoint_port = (
+                    record.port
+                    if record.server_speaks_first
+                    and record.port in self._endpoint_listeners.listening_ports(name)
+                    else port
+                )
+                addresses[name] = (host, endpoint_port or port)
+            return dict(sorted(addresses.items()))
 
         if self._loop is None:
             return {}
-        return asyncio.run_coroutine_threadsafe(look(), self._loop).result(ANSWER_SECONDS * load_factor())
+        return asyncio.run_coroutine_threadsafe(collect(), self._loop).result(
+            LOOP_CALL_TIMEOUT_SECONDS * load_factor()
+        )
 
-    def redirects(self) -> dict[str, tuple[int, int]]:
-        """MySQL's endpoints without an address of their own: the port that clients ask for, and the endpoint's own."""
+    def port_redirects(self) -> dict[str, tuple[int, int]]:
+        """Map each MySQL endpoint without a dedicated IP address to its configured port and its actual port."""
         records = self._resolver.zone.records()
         return {
             name: (record.port, port)
-            for name, (address, port) in self.doors().items()
+            for name, (address, port) in self.socket_addresses().items()
             if (record := records.get(name))
-            and record.greets
+            and record.server_speaks_first
             and record.port
-            and address == self._own_door()[0]
+            and address == self._main_address()[0]
         }
 
-    def statistics(self) -> Statistics:
-        """The router's statistics. May be called from any thread while the router runs."""
+    def statistics(self) -> RouterStatistics:
+        """May be called from any thread while the router runs."""
         with self._lock:
             accepted, refused = self._accepted, dict(self._refused)
-        return Statistics(self._pump.open() if self._pump else {}, len(self._opening), accepted, refused)
+        return RouterStatistics(
+            self._forwarder.count_connections() if self._forwarder else {},
+            len(self._handshakes),
+            accepted,
+            refused,
+        )
 
-    def abandon(self, instance: str) -> None:
-        """Let an instance vanish: its clients' connections stay open, and nobody answers, until `release`."""
-        if self._pump is not None:
-            self._pump.abandon(instance)
-            self._pump.open()  # its answer shows that this is done
+    def blackhole(self, instance: str) -> None:
+        """Simulate a vanished instance: its clients stay connected but get no response, until `end_blackhole`."""
+        if self._forwarder is not None:
+            self._forwarder.blackhole(instance)
+            self._forwarder.count_connections()  # a round trip, so the request has been carried out
 
-    def release(self, instance: str) -> None:
-        if self._pump is not None:
-            self._pump.release(instance)
+    def end_blackhole(self, instance: str) -> None:
+        """Reset the client connections that `blackhole` left hanging."""
+        if self._forwarder is not None:
+            self._forwarder.end_blackhole(instance)
 
     @property
-    def pump_pid(self) -> int | None:
-        """The id of the process that moves the bytes; None if it is this one, or there is none now."""
-        return self._pump.pid if isinstance(self._pump, PumpProcess) else None
+    def forwarder_pid(self) -> int | None:
+        """The id of the forwarder's process, or None if it runs in a thread or isn't running."""
+        return self._forwarder.pid if isinstance(self._forwarder, ForwarderProcess) else None
 
     def close(self) -> None:
-        """Close every port and connection, and end the threads. A second call does nothing."""
+        """Close every port and connection, and stop the threads. A second call does nothing."""
         loop, self._loop = self._loop, None
-        if loop is None or self._thread is None or self._pump is None:
+        if loop is None or self._thread is None or self._forwarder is None:
             return
-        asyncio.run_coroutine_threadsafe(self._end(), loop).result()
+        asyncio.run_coroutine_threadsafe(self._shutdown(), loop).result()
         loop.call_soon_threadsafe(loop.stop)
         self._thread.join()
         loop.close()
-        self._pump.close()
+        self._forwarder.close()
 
-    async def _end(self) -> None:
-        self._pause()
-        self._addresses.follow({}, self._own_door())
+    async def _shutdown(self) -> None:
+        self._pause_accepting()
+        self._endpoint_listeners.sync({}, self._main_address())
         for listener in self._listeners:
             listener.close()
         self._listeners.clear()
-        tasks = list(self._opening)
+        tasks = list(self._handshakes)
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
 
-    def _serve(self, loop: asyncio.AbstractEventLoop, listener: socket.socket) -> int:
+    def _add_listener(self, loop: asyncio.AbstractEventLoop, listener: socket.socket) -> int:
         port: int = listener.getsockname()[1]
         self._listeners.append(listener)
-        loop.call_soon_threadsafe(self._resume)
+        loop.call_soon_threadsafe(self._resume_accepting)
         return port
 
-    def _all(self) -> list[socket.socket]:
-        return [*self._listeners, *self._names]
+    def _all_listeners(self) -> list[socket.socket]:
+        return [*self._listeners, *self._endpoint_by_listener]
 
-    def _names_changed(self) -> None:
+    def _on_zone_change(self) -> None:
         if (loop := self._loop) is not None:
-            with contextlib.suppress(RuntimeError):  # it has ended meanwhile
-                loop.call_soon_threadsafe(self._follow)
+            with contextlib.suppress(RuntimeError):  # the loop has been closed meanwhile
+                loop.call_soon_threadsafe(self._sync_listeners)
 
-    def _follow(self) -> None:
-        """Listen for each endpoint that exists now."""
+    def _sync_listeners(self) -> None:
+        """Open and close dedicated listeners to match the zone's endpoints."""
         if self._loop is None:
             return
         ports, records = self.ports(), self._resolver.zone.records()
-        own = {name: {port for port in ports if port == record.port} for name, record in records.items()}
-        self._addresses.follow(own, self._own_door())
+        ports_by_name = {
+            name: {port for port in ports if port == record.port} for name, record in records.items()
+        }
+        self._endpoint_listeners.sync(ports_by_name, self._main_address())
 
-    def _own_door(self) -> Door:
-        return LOOPBACK if self._host == EVERYWHERE else self._host, self.ports()[0]
+    def _main_address(self) -> SocketAddress:
+        return LOOPBACK if self._host == ALL_INTERFACES else self._host, self.ports()[0]
 
-    def _opened_for(self, listener: socket.socket, name: str) -> None:
-        self._names[listener] = name
+    def _register_listener(self, listener: socket.socket, name: str) -> None:
+        self._endpoint_by_listener[listener] = name
         if not self._paused:
             asyncio.get_running_loop().add_reader(listener, self._accept, listener)
 
-    def _close(self, listener: socket.socket) -> None:
-        del self._names[listener]
+    def _unregister_listener(self, listener: socket.socket) -> None:
+        del self._endpoint_by_listener[listener]
         asyncio.get_running_loop().remove_reader(listener)
 
-    def _resume(self) -> None:
+    def _resume_accepting(self) -> None:
         self._paused = False
-        for listener in self._all():
+        for listener in self._all_listeners():
             asyncio.get_running_loop().add_reader(listener, self._accept, listener)
 
-    def _pause(self) -> None:
-        """Accept no more connections; they wait in the system's queue."""
+    def _pause_accepting(self) -> None:
+        """New connections wait in the listen backlog meanwhile."""
         self._paused = True
-        for listener in self._all():
+        for listener in self._all_listeners():
             asyncio.get_running_loop().remove_reader(listener)
 
     def _accept(self, listener: socket.socket) -> None:
         loop = asyncio.get_running_loop()
-        if len(self._opening) >= OPENING_AT_ONCE:
-            self._pause()
+        if len(self._handshakes) >= MAX_CONCURRENT_HANDSHAKES:
+            self._pause_accepting()
             return
         try:
             client, _ = listener.accept()
         except OSError as error:
             if error.errno in (errno.EMFILE, errno.ENFILE):
                 log.warning("No file descriptor is left for a new connection; see `ulimit -n`.")
-                self._pause()
-                loop.call_later(OUT_OF_FILES_SECONDS, self._resume)
+                self._pause_accepting()
+                loop.call_later(ACCEPT_RETRY_SECONDS, self._resume_accepting)
             return
         with self._lock:
             self._accepted += 1
-        assert self._doorway is not None
-        task = loop.create_task(self._doorway.serve(client, self._names.get(listener)))
+        assert self._connector is not None
+        task = loop.create_task(
+            self._connector.connect_client(client, self._endpoint_by_listener.get(listener))
+        )
         # The loop itself keeps only weak references to its tasks.
-        self._opening.add(task)
-        task.add_done_callback(partial(self._opened, client))
+        self._handshakes.add(task)
+        task.add_done_callback(partial(self._on_handshake_done, client))
 
-    def _opened(self, client: socket.socket, task: asyncio.Task[bool]) -> None:
-        self._opening.discard(task)
+    def _on_handshake_done(self, client: socket.socket, task: asyncio.Task[bool]) -> None:
+        self._handshakes.discard(task)
         if task.cancelled():
             client.close()
         elif error := task.exception():
             client.close()
-            log.error("A connection could not be opened, by an error of the router.", exc_info=error)
+            log.error("Unexpected error in the router while opening a connection.", exc_info=error)
         elif not task.result():
             client.close()
         if self._paused and self._loop is not None:
-            self._resume()
+            self._resume_accepting()
 
-    def _count_refused(self, refused: Refusal) -> None:
+    def _count_refusal(self, refusal: Refusal) -> None:
         with self._lock:
-            self._refused[refused.reason] += 1
+            self._refused[refusal.reason] += 1
 
 
 def _listen(host: str, port: int) -> socket.socket:
     try:
-        return listen(host, port)
+        return create_listener(host, port)
     except OSError as error:
         raise PortTakenError(
             f"The router cannot listen on port {port} of {host} ({error.strerror}). "
@@ -336,14 +366,14 @@ def _listen(host: str, port: int) -> socket.socket:
 
 
 def raise_file_limit() -> None:
-    """Raise this process's limit of open files as far as the system allows, up to `FILES_WANTED`."""
+    """Raise this process's limit of open files as far as the system allows, up to `OPEN_FILES_LIMIT`."""
     if sys.platform == "win32":
         return
     import resource  # noqa: PLC0415 - not on Windows
 
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    wanted = FILES_WANTED if hard == resource.RLIM_INFINITY else min(FILES_WANTED, hard)
-    for limit in (wanted, min(wanted, MACOS_FILES)):
+    target = OPEN_FILES_LIMIT if hard == resource.RLIM_INFINITY else min(OPEN_FILES_LIMIT, hard)
+    for limit in (target, min(target, MACOS_MAX_OPEN_FILES)):
         if soft == resource.RLIM_INFINITY or soft >= limit:
             return
         with contextlib.suppress(OSError, ValueError):

@@ -1,6 +1,7 @@
-"""Makes and reads certificates, in PEM. Apart from everything else, because it takes 10 MB of memory.
+"""Creates and inspects X.509 certificates in PEM format.
 
-It is only imported when a certificate is made or read, which a restarted region needn't do.
+This is a separate module because importing `cryptography` takes 10 MB of memory. It is imported only to create or
+inspect a certificate, which a restarted region doesn't need to do.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ _PublicKey = rsa.RSAPublicKey | ec.EllipticCurvePublicKey
 
 
 @dataclass(frozen=True, slots=True)
-class Pair:
+class CertificatePair:
     """A certificate and its private key."""
 
     certificate: bytes
@@ -30,23 +31,23 @@ class Pair:
 
 
 @dataclass(frozen=True, slots=True)
-class Facts:
+class CertificateInfo:
     names: frozenset[str]
-    """The certificate's DNS names; for an authority, the domains that it may sign for."""
+    """The certificate's DNS names. For a CA, the domains that it may sign for."""
     valid_from: datetime.datetime
     valid_till: datetime.datetime
     thumbprint: str
     """SHA-1, in hexadecimal, lower case."""
 
 
-def make_ca(
+def create_ca_certificate(
     name: str,
     domains: Sequence[str],
     network: ipaddress.IPv4Network,
-    life: datetime.timedelta,
+    lifetime: datetime.timedelta,
     now: datetime.datetime,
-) -> Pair:
-    """A certificate authority that may sign for `domains` and the addresses of `network` only."""
+) -> CertificatePair:
+    """Create a self-signed CA that may sign only for `domains` and the addresses in `network`."""
     key = rsa.generate_private_key(public_exponent=65537, key_size=2048)
     subject = x509.Name(
         [
@@ -54,41 +55,41 @@ def make_ca(
             x509.NameAttribute(NameOID.COMMON_NAME, name),
         ]
     )
-    allowed = [*map(x509.DNSName, domains), x509.IPAddress(network)]
+    permitted = [*map(x509.DNSName, domains), x509.IPAddress(network)]
     identifier = x509.SubjectKeyIdentifier.from_public_key(key.public_key())
     certificate = (
-        _builder(key.public_key(), subject, subject, life, now)
+        _certificate_builder(key.public_key(), subject, subject, lifetime, now)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
-        .add_extension(_usage(ca=True), critical=True)
-        .add_extension(x509.NameConstraints(allowed, None), critical=True)
+        .add_extension(_key_usage(ca=True), critical=True)
+        .add_extension(x509.NameConstraints(permitted, None), critical=True)
         .add_extension(identifier, critical=False)
         .sign(key, hashes.SHA256())
     )
-    return _pair(certificate, key)
+    return _serialize_pair(certificate, key)
 
 
-def make_server(
-    ca: Pair,
+def create_server_certificate(
+    ca: CertificatePair,
     names: Sequence[str],
-    life: datetime.timedelta,
+    lifetime: datetime.timedelta,
     now: datetime.datetime,
     *,
     addresses: Sequence[_Address] = (),
-) -> Pair:
-    """A server certificate signed by the CA. Raises ValueError for a name that no certificate can hold.
+) -> CertificatePair:
+    """Create a server certificate signed by `ca`. Raise ValueError for a name that a certificate can't hold.
 
-    Its key is on an elliptic curve: an RSA key takes a thousand times as long to make, and the server twenty
-    times as long to sign each connection's handshake.
+    It uses an elliptic-curve key. An RSA key takes a thousand times as long to generate, and twenty times as long to
+    sign each TLS handshake.
     """
-    authority, ca_key = x509.load_pem_x509_certificate(ca.certificate), _private_key(ca.key)
+    authority, ca_key = x509.load_pem_x509_certificate(ca.certificate), _load_private_key(ca.key)
     key = ec.generate_private_key(ec.SECP256R1())
-    alternative = [*map(x509.DNSName, names), *map(x509.IPAddress, addresses)]
+    alt_names = [*map(x509.DNSName, names), *map(x509.IPAddress, addresses)]
     subject = x509.Name([x509.NameAttribute(NameOID.ORGANIZATION_NAME, "Aurora Lab")])
     certificate = (
-        _builder(key.public_key(), subject, authority.subject, life, now)
-        .add_extension(x509.SubjectAlternativeName(alternative), critical=True)
+        _certificate_builder(key.public_key(), subject, authority.subject, lifetime, now)
+        .add_extension(x509.SubjectAlternativeName(alt_names), critical=True)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
-        .add_extension(_usage(ca=False), critical=True)
+        .add_extension(_key_usage(ca=False), critical=True)
         .add_extension(x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH]), critical=False)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
         .add_extension(
@@ -96,55 +97,61 @@ def make_server(
         )
         .sign(ca_key, hashes.SHA256())
     )
-    return _pair(certificate, key)
+    return _serialize_pair(certificate, key)
 
 
-def facts(pair: Pair, ca: bytes) -> Facts:
-    """A certificate's content. Raises ValueError if it is invalid, or doesn't match its key or this CA."""
+def inspect_certificate(pair: CertificatePair, ca: bytes) -> CertificateInfo:
+    """Return names and validity. Raise ValueError if the certificate is invalid or doesn't match its key or `ca`."""
     try:
-        found = x509.load_pem_x509_certificate(pair.certificate)
-        found.verify_directly_issued_by(x509.load_pem_x509_certificate(ca))
-        same = _private_key(pair.key).public_key() == found.public_key()
+        certificate = x509.load_pem_x509_certificate(pair.certificate)
+        certificate.verify_directly_issued_by(x509.load_pem_x509_certificate(ca))
+        key_matches = _load_private_key(pair.key).public_key() == certificate.public_key()
     except (TypeError, InvalidSignature) as error:
         raise ValueError(f"no certificate of this authority: {error}") from error
-    if not same:
+    if not key_matches:
         raise ValueError("certificate and key do not belong together")
-    names = _names(found)
-    thumbprint = found.fingerprint(hashes.SHA1()).hex()
-    return Facts(names, found.not_valid_before_utc, found.not_valid_after_utc, thumbprint)
+    names = _dns_names(certificate)
+    thumbprint = certificate.fingerprint(hashes.SHA1()).hex()
+    return CertificateInfo(
+        names, certificate.not_valid_before_utc, certificate.not_valid_after_utc, thumbprint
+    )
 
 
-def _names(certificate: x509.Certificate) -> frozenset[str]:
+def _dns_names(certificate: x509.Certificate) -> frozenset[str]:
     extensions = certificate.extensions
     try:
-        alternative = extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-        return frozenset(alternative.get_values_for_type(x509.DNSName))
+        alt_names = extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+        return frozenset(alt_names.get_values_for_type(x509.DNSName))
     except x509.ExtensionNotFound:
         pass
     try:
-        allowed = extensions.get_extension_for_class(x509.NameConstraints).value.permitted_subtrees or []
-        return frozenset(each.value for each in allowed if isinstance(each, x509.DNSName))
+        permitted = extensions.get_extension_for_class(x509.NameConstraints).value.permitted_subtrees or []
+        return frozenset(subtree.value for subtree in permitted if isinstance(subtree, x509.DNSName))
     except x509.ExtensionNotFound:
         return frozenset()
 
 
-def _builder(
-    key: _PublicKey, subject: x509.Name, issuer: x509.Name, life: datetime.timedelta, now: datetime.datetime
+def _certificate_builder(
+    key: _PublicKey,
+    subject: x509.Name,
+    issuer: x509.Name,
+    lifetime: datetime.timedelta,
+    now: datetime.datetime,
 ) -> x509.CertificateBuilder:
     # Valid from a day ago, because the clock of a container or virtual machine may be behind.
-    begin = now - datetime.timedelta(days=1)
+    valid_from = now - datetime.timedelta(days=1)
     return (
         x509.CertificateBuilder()
         .subject_name(subject)
         .issuer_name(issuer)
         .public_key(key)
         .serial_number(x509.random_serial_number())
-        .not_valid_before(begin)
-        .not_valid_after(begin + life)
+        .not_valid_before(valid_from)
+        .not_valid_after(valid_from + lifetime)
     )
 
 
-def _usage(*, ca: bool) -> x509.KeyUsage:
+def _key_usage(*, ca: bool) -> x509.KeyUsage:
     return x509.KeyUsage(
         digital_signature=True,
         key_encipherment=not ca,
@@ -158,16 +165,16 @@ def _usage(*, ca: bool) -> x509.KeyUsage:
     )
 
 
-def _private_key(pem: bytes) -> _PrivateKey:
-    # The full check of an RSA key takes 50 ms, too long for a refused client, and the file is the lab's.
+def _load_private_key(pem: bytes) -> _PrivateKey:
+    # Validating an RSA key takes 50 ms, too long for refusing a client, and the lab wrote the file itself.
     key = serialization.load_pem_private_key(pem, None, unsafe_skip_rsa_key_validation=True)
     if not isinstance(key, _PrivateKey):
         raise TypeError("neither an RSA key nor one on an elliptic curve")
     return key
 
 
-def _pair(certificate: x509.Certificate, key: _PrivateKey) -> Pair:
-    return Pair(
+def _serialize_pair(certificate: x509.Certificate, key: _PrivateKey) -> CertificatePair:
+    return CertificatePair(
         certificate.public_bytes(serialization.Encoding.PEM),
         key.private_bytes(
             serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()

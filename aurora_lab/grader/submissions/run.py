@@ -15,7 +15,7 @@ from aurora_lab.course.notebooks import Notebook, NotebookError
 from aurora_lab.course.own_words import MARK, file_name
 from aurora_lab.course.places import CourseError, find_places
 from aurora_lab.course.plaintext import to_notebook
-from aurora_lab.emulator.client.sweeping import sweep
+from aurora_lab.emulator.client.cleanup import clean_up_orphans
 from aurora_lab.emulator.runtime import ownership
 from aurora_lab.grader.far import grade_far
 from aurora_lab.grader.grade import Options
@@ -69,7 +69,7 @@ def grade_all(
     learner's lessons have words of their own.
     `show` is told of each, and whether its grades are those of before. After Ctrl-C `grades` has what was done.
     """
-    sweep()
+    clean_up_orphans()
     with tempfile.TemporaryDirectory(
         prefix=ownership.temp_prefix("class"), ignore_cleanup_errors=True
     ) as name:

@@ -157,18 +157,18 @@ def _reader(scene: Scene) -> Iterator[None]:
 
 def _lag(scene: Scene) -> Iterator[None]:
     home = scene.cluster.home
-    usual = client.status(home)["replica_lag_ms"]
+    usual = client.region_status(home)["replica_lag_ms"]
     if scene.reads():
         scene.note = (
             "It reads from readers, though, and what it had just written was missing there for a while. "
             "Where that matters, read from the writer."
         )
     try:
-        client.ask(home, "replica-lag", {"milliseconds": LAG_MS})
+        client.call_lab_api(home, "replica-lag", {"milliseconds": LAG_MS})
         time.sleep(OLD_NAMES_SECONDS)
         yield
     finally:
-        client.ask(home, "replica-lag", {"milliseconds": usual})
+        client.call_lab_api(home, "replica-lag", {"milliseconds": usual})
 
 
 def _upgrade(scene: Scene) -> Iterator[None]:
@@ -242,7 +242,7 @@ def _token(scene: Scene) -> Iterator[None]:
     cluster = scene.cluster
     if cluster.login.password or cluster.login.secret:
         raise NotHereError("the program signs in with a password: start the drill with --sign-in token")
-    client.ask(cluster.home, "expire-tokens", {})
+    client.call_lab_api(cluster.home, "expire-tokens", {})
     _end_sessions(scene)
     yield
 

@@ -291,7 +291,7 @@ class Triggers(Recorder):
 
     def _in_office(self, instance: str, sql: str, *values: Any) -> list[list[Any]]:
         asked = {"instance": instance, "database": OFFICE, "sql": sql, "parameters": list(values) or None}
-        return list(client.ask(self._local.home, "sql", asked)["rows"])
+        return list(client.call_lab_api(self._local.home, "sql", asked)["rows"])
 
     def statements(self, instance: str) -> list[list[Any]]:
         if not self._counts_statements:

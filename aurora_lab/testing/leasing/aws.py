@@ -41,7 +41,7 @@ NO_READER = "InvalidDBClusterStateFault"
 def host_of(url: str) -> names.HostName:
     """The parts of the host name in a URL. Raises ValueError."""
     name = urlsplit(url).hostname or ""
-    if (host := names.parse(name.removesuffix(CHINA))) is None:
+    if (host := names.parse_host_name(name.removesuffix(CHINA))) is None:
         raise ValueError(f"{name} is no endpoint of a cluster.")
     return host
 

@@ -13,9 +13,9 @@ import psycopg
 import pymysql
 
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.client.client import endpoint_doors
+from aurora_lab.emulator.client.client import endpoint_socket_addresses
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET, Home
-from aurora_lab.emulator.endpoints.addresses import Door
+from aurora_lab.emulator.endpoints.addresses import SocketAddress
 from aurora_lab.emulator.runtime.timeouts import wait_or_raise
 from aurora_lab.testing.cluster import MYSQL, POSTGRESQL, ProgramCluster, create
 from aurora_lab.testing.drill.evidence import Recorder, Refusals
@@ -46,7 +46,7 @@ UNREACHABLE = (psycopg.Error, pymysql.Error, client.RegionError, OSError)
 
 
 class LocalLoan(Loan):
-    def __init__(self, cluster: ProgramCluster, doors: dict[str, Door], undo: ExitStack) -> None:
+    def __init__(self, cluster: ProgramCluster, doors: dict[str, SocketAddress], undo: ExitStack) -> None:
         url = url_of(cluster.login, doors[cluster.endpoint], cluster.engine)
         super().__init__(url, cluster.login.database, undo)
         self._cluster = cluster
@@ -107,10 +107,10 @@ class LocalLoan(Loan):
     @contextmanager
     def lag(self, milliseconds: int) -> Iterator[None]:
         self._needs("lag")
-        home, usual = self._cluster.home, client.status(self._cluster.home)["replica_lag_ms"]
-        client.ask(home, "replica-lag", {"milliseconds": milliseconds})
+        home, usual = self._cluster.home, client.region_status(self._cluster.home)["replica_lag_ms"]
+        client.call_lab_api(home, "replica-lag", {"milliseconds": milliseconds})
         yield
-        client.ask(home, "replica-lag", {"milliseconds": usual})
+        client.call_lab_api(home, "replica-lag", {"milliseconds": usual})
 
     @contextmanager
     def keep_old_names(self) -> Iterator[None]:
@@ -122,7 +122,7 @@ class LocalLoan(Loan):
 
     def expire_tokens(self) -> None:
         self._needs("token")
-        client.ask(self._cluster.home, "expire-tokens", {})
+        client.call_lab_api(self._cluster.home, "expire-tokens", {})
 
     def _needs(self, incident: str) -> None:
         if reason := LACKING.get(self._cluster.engine, {}).get(incident):
@@ -201,14 +201,14 @@ class LocalClusters:
             if database in self._in_use:
                 self._in_use.clear()
             with suppress(client.RegionError):
-                client.stop(cluster.home)
+                client.stop_region(cluster.home)
 
     def _begin(self, home: Home) -> None:
         engine = self._engine
         self._cluster = create(
             home, NAME, READERS, engine=engine, database=OFFICE[engine], parameters=PARAMETERS[engine]
         )
-        self._doors = endpoint_doors(home)
+        self._doors = endpoint_socket_addresses(home)
         # Asked once, for all the copies.
         _ = self._cluster.endpoint
         self._in_use: set[str] = set()

@@ -18,7 +18,8 @@ import pytest
 from botocore.exceptions import ClientError
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
-from aurora_lab.emulator.controlplane.api.server import WAITED_FOR, HttpServer, hold, is_waiter
+from aurora_lab.emulator.controlplane.api.long_polling import WAITER_SLOTS, is_waiter, long_poll
+from aurora_lab.emulator.controlplane.api.server import HttpServer
 from aurora_lab.emulator.runtime.timeouts import wait_until
 from support.running import ran
 from support.stub_region import boto, serving
@@ -36,10 +37,10 @@ class Clusters:
         self.available = False
 
     def describe_db_clusters(self, *, DBClusterIdentifier: str | None = None, **_: object) -> dict[str, Any]:
-        self.waited.append(WAITED_FOR.get() is not None)
+        self.waited.append(WAITER_SLOTS.get() is not None)
         if DBClusterIdentifier == "gone":
             raise aws_error("DBClusterNotFoundFault", "DBCluster gone not found.")
-        hold(lambda: self.available, self.changed, 20.0)
+        long_poll(lambda: self.available, self.changed, 20.0)
         status = "available" if self.available else "creating"
         return {"DBClusters": [{"DBClusterIdentifier": f"c{n}", "Status": status} for n in range(120)]}
 

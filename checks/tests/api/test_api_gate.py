@@ -14,8 +14,10 @@ from urllib.parse import urlsplit
 import pytest
 from playwright.sync_api import Page, sync_playwright
 
-from aurora_lab.emulator.controlplane.api.gate import HOSTS_FILE, Guests
-from aurora_lab.emulator.controlplane.api.server import Application, Holds, HttpServer
+from aurora_lab.emulator.controlplane.api.access_control import HOSTS_FILE, GuestList
+from aurora_lab.emulator.controlplane.api.application import ApiApplication
+from aurora_lab.emulator.controlplane.api.long_polling import LongPollSlots
+from aurora_lab.emulator.controlplane.api.server import HttpServer
 from aurora_lab.emulator.controlplane.moto.mount import MotoMount
 from aurora_lab.emulator.endpoints import peers
 from support.another_user import printed_by
@@ -36,24 +38,24 @@ def lab(_environ: object, start: object) -> list[bytes]:
     return [b'{"seen": true}']
 
 
-def application(guests: Path | None = None) -> Application:
-    return Application(
+def application(guests: Path | None = None) -> ApiApplication:
+    return ApiApplication(
         {"rds": StubProvider("rds")},
         MotoMount(),
         lab,
         region="us-west-2",
         account="1",
-        holds=Holds(1),
-        guests=Guests(guests),
+        long_poll_slots=LongPollSlots(1),
+        guests=GuestList(guests),
     )
 
 
 @pytest.fixture(scope="module")
-def app() -> Application:
+def app() -> ApiApplication:
     return application()
 
 
-def asked(app: Application, service: str, **headers: str) -> str:
+def asked(app: ApiApplication, service: str, **headers: str) -> str:
     """The code of the error that a request to a service gets, or nothing."""
     signed = {"Authorization": authorization(service)}
     status, _, body = call(app, "Action=DescribeDBClusters&Version=2014-10-31", **(signed | headers))
@@ -61,7 +63,7 @@ def asked(app: Application, service: str, **headers: str) -> str:
 
 
 @pytest.mark.parametrize("service", SERVICES)
-def test_a_name_that_is_somebody_elses_gets_no_answer(app: Application, service: str) -> None:
+def test_a_name_that_is_somebody_elses_gets_no_answer(app: ApiApplication, service: str) -> None:
     for host in (
         "evil.example",
         "evil.example:4566",
@@ -74,7 +76,7 @@ def test_a_name_that_is_somebody_elses_gets_no_answer(app: Application, service:
 
 
 @pytest.mark.parametrize("service", SERVICES)
-def test_names_that_lead_here_by_rights_are_answered(app: Application, service: str) -> None:
+def test_names_that_lead_here_by_rights_are_answered(app: ApiApplication, service: str) -> None:
     for host in (
         *("127.0.0.1:4566", "localhost", "LOCALHOST.:80", "[::1]:4566", "172.17.0.1:4566", ""),
         *("bucket.localhost:4566", "bucket.s3.us-west-2.amazonaws.com", "host.docker.internal:4566"),
@@ -83,12 +85,12 @@ def test_names_that_lead_here_by_rights_are_answered(app: Application, service: 
 
 
 def test_names_of_the_hosts_file_lead_here(
-    app: Application, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+    app: ApiApplication, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     assert HOSTS_FILE.is_absolute()
     hosts = tmp_path / "hosts"
     hosts.write_text("127.0.0.1 localhost\n127.0.0.1\taurora.test lab # ours\n\n10.0.0.1 elsewhere.test\n")
-    monkeypatch.setattr("aurora_lab.emulator.controlplane.api.gate.HOSTS_FILE", hosts)
+    monkeypatch.setattr("aurora_lab.emulator.controlplane.api.access_control.HOSTS_FILE", hosts)
     assert not asked(app, "rds", Host="aurora.test:80")
     assert asked(app, "rds", Host="elsewhere.test")
 
@@ -110,11 +112,11 @@ def test_names_of_the_hosts_file_lead_here(
     ],
     ids=str,
 )
-def test_no_web_page_gets_an_answer(app: Application, service: str, headers: dict[str, str]) -> None:
+def test_no_web_page_gets_an_answer(app: ApiApplication, service: str, headers: dict[str, str]) -> None:
     assert asked(app, service, Host="127.0.0.1:4566", **headers)
 
 
-def test_the_refusal_can_be_read_by_each_client(app: Application) -> None:
+def test_the_refusal_can_be_read_by_each_client(app: ApiApplication) -> None:
     status, code, message = error_of(call(app, "Action=DescribeDBClusters", Host="evil.example"))
     assert (status, code) == (403, "AccessDenied")
     assert "`host evil.example`" in message
@@ -123,7 +125,7 @@ def test_the_refusal_can_be_read_by_each_client(app: Application) -> None:
     assert "evil.example" in json.loads(body)["error"]
 
 
-def test_a_browser_may_look_at_what_it_shows_by_itself(app: Application) -> None:
+def test_a_browser_may_look_at_what_it_shows_by_itself(app: ApiApplication) -> None:
     typed = {"Host": "127.0.0.1:4566", "User_Agent": "Mozilla/5.0", "Sec_Fetch_Site": "none"}
     assert call(app, method="GET", path="/_lab/status", **typed)[0] == 200
     signed = {"Authorization": authorization("s3")}
@@ -144,15 +146,15 @@ def test_guests_are_let_in(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> 
     assert asked(app, "rds", Host="example.net")
     assert not asked(app, "rds", Host="localhost", Origin="http://localhost:3000", Sec_Fetch_Site="same-site")
     assert asked(app, "rds", Host="localhost", Origin="http://localhost:3001")
-    assert Guests(file).user(4711)
-    assert not Guests(file).user(0)
+    assert GuestList(file).allows_user(4711)
+    assert not GuestList(file).allows_user(0)
     assert "houst x" in caplog.text
 
 
 def test_containers_call_a_region_that_is_published_by_its_short_name() -> None:
-    assert Guests(short_names=True).host("aurora")
-    assert not Guests(short_names=True).host("evil.example")
-    assert not Guests().host("aurora")
+    assert GuestList(allow_short_names=True).allows_host("aurora")
+    assert not GuestList(allow_short_names=True).allows_host("evil.example")
+    assert not GuestList().allows_host("aurora")
 
 
 # In a real browser.
@@ -258,9 +260,9 @@ def test_another_user_of_the_machine_gets_no_answer(monkeypatch: pytest.MonkeyPa
         assert refused.startswith("403")
         assert "belongs to another user of this machine, root" in refused
         assert "`user 4711`" in refused
-        monkeypatch.setattr(peers, "admits", {4711}.__contains__)
+        monkeypatch.setattr(peers, "is_guest", {4711}.__contains__)
         assert not as_user(4711, server).startswith("403")
-        monkeypatch.setattr(peers, "admits", lambda _: False)
+        monkeypatch.setattr(peers, "is_guest", lambda _: False)
         monkeypatch.setenv("SUDO_UID", "4711")
         assert not as_user(4711, server).startswith("403")
 

@@ -7,44 +7,47 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.emulator.controlplane.api.codec.base import InvalidInputError
-from aurora_lab.emulator.controlplane.api.dispatch import method_name, pages_of
-from aurora_lab.emulator.controlplane.api.models import paginators, service_model
+from aurora_lab.emulator.controlplane.api.codec.validation import InvalidInputError
+from aurora_lab.emulator.controlplane.api.dispatch import provider_method_name
+from aurora_lab.emulator.controlplane.api.models import paginator_configs, service_model
+from aurora_lab.emulator.controlplane.api.pagination import find_paginator
 from support.stub_region import boto, serving
 
 PAGED = [
     (service, name)
     for service in ("rds", "application-autoscaling", "dsql")
     for name in service_model(service).operation_names
-    if pages_of(service, name)
+    if find_paginator(service, name)
 ]
 
 
 def test_every_paginator_is_served() -> None:
     by_hand = {"DownloadDBLogFilePortion"}  # its pages are not a list's
-    assert set(paginators("rds")) - by_hand <= {name for service, name in PAGED if service == "rds"}
+    assert set(paginator_configs("rds")) - by_hand <= {name for service, name in PAGED if service == "rds"}
     assert ("rds", "DescribeDBShardGroups") in PAGED
 
 
 @pytest.mark.parametrize(("service", "name"), PAGED)
 def test_pages_cover_everything_once(service: str, name: str) -> None:
-    pages = pages_of(service, name)
+    pages = find_paginator(service, name)
     assert pages is not None
-    items = [{"n": n} for n in range(2 * pages.low + 7)]
+    items = [{"n": n} for n in range(2 * pages.min_size + 7)]
     output: Any = items
-    for step in reversed(pages.items):
+    for step in reversed(pages.items_path):
         output = {step: output}
     seen, marker = [], None
     for _ in range(10):
-        start, size = pages.window({pages.limit: pages.low} | ({pages.marker: marker} if marker else {}))
-        part = pages.cut(output, start, size)
+        start, size = pages.requested_range(
+            {pages.limit_param: pages.min_size} | ({pages.marker_param: marker} if marker else {})
+        )
+        part = pages.slice_output(output, start, size)
         found: Any = part
-        for step in pages.items:
+        for step in pages.items_path:
             found = found[step]
-        assert len(found) <= pages.low
+        assert len(found) <= pages.min_size
         seen += found
         marker = part
-        for step in pages.next_marker:
+        for step in pages.next_marker_path:
             marker = marker.get(step) if marker else None
         if not marker:
             break
@@ -63,22 +66,25 @@ def test_pages_cover_everything_once(service: str, name: str) -> None:
     ],
 )
 def test_limits_are_those_of_the_documentation(service: str, name: str, limits: tuple[int, int, int]) -> None:
-    pages = pages_of(service, name)
+    pages = find_paginator(service, name)
     assert pages is not None
-    assert (pages.low, pages.high, pages.usual) == limits
+    assert (pages.min_size, pages.max_size, pages.default_size) == limits
 
 
 def test_a_marker_belongs_to_its_operation() -> None:
-    clusters, instances = pages_of("rds", "DescribeDBClusters"), pages_of("rds", "DescribeDBInstances")
+    clusters, instances = (
+        find_paginator("rds", "DescribeDBClusters"),
+        find_paginator("rds", "DescribeDBInstances"),
+    )
     assert clusters is not None
     assert instances is not None
-    marker = clusters.cut({"DBClusters": [{}] * 30}, 0, 20)["Marker"]
-    assert clusters.window({"Marker": marker}) == (20, 100)
+    marker = clusters.slice_output({"DBClusters": [{}] * 30}, 0, 20)["Marker"]
+    assert clusters.requested_range({"Marker": marker}) == (20, 100)
     for wrong in (marker[:-1], marker[:-4] + "AAAA", "", "é"):
         with pytest.raises(InvalidInputError):
-            clusters.window({"Marker": wrong})
+            clusters.requested_range({"Marker": wrong})
     with pytest.raises(InvalidInputError):
-        instances.window({"Marker": marker})
+        instances.requested_range({"Marker": marker})
 
 
 class Many:
@@ -123,5 +129,5 @@ def test_boto3_paginators() -> None:
 
 
 def test_method_names_are_botos() -> None:
-    assert method_name("DescribeDBClusterEndpoints") == "describe_db_cluster_endpoints"
-    assert method_name("CreateDBInstanceReadReplica") == "create_db_instance_read_replica"
+    assert provider_method_name("DescribeDBClusterEndpoints") == "describe_db_cluster_endpoints"
+    assert provider_method_name("CreateDBInstanceReadReplica") == "create_db_instance_read_replica"

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.emulator.controlplane.api.codec.base import compiled, matches
+from aurora_lab.emulator.controlplane.api.codec.validation import compile_java_pattern, matches_java_pattern
 from aurora_lab.emulator.controlplane.api.models import service_model
 from support.stub_region import OWN_SERVICES
 
@@ -28,7 +28,7 @@ def patterns() -> dict[str, int]:
 
 def test_python_knows_them_all() -> None:
     assert len(patterns()) > 20
-    assert [pattern for pattern in patterns() if compiled(pattern) is None] == []
+    assert [pattern for pattern in patterns() if compile_java_pattern(pattern) is None] == []
 
 
 @pytest.mark.parametrize("pattern", patterns())
@@ -49,7 +49,7 @@ def test_none_can_be_made_slow(pattern: str) -> None:
         for filling in fillings:
             text = (start + filling * longest)[: longest - 1]
             for end in ("!", "\x00", "-", "a", ""):
-                matches(pattern, text + end)
+                matches_java_pattern(pattern, text + end)
     assert time.process_time() - began < 5.0
 
 
@@ -75,7 +75,7 @@ HYPHENED = "[a-zA-Z](?:-?[a-zA-Z0-9]+)*"
     ],
 )
 def test_what_they_match(pattern: str, value: str, right: bool) -> None:
-    assert matches(pattern, value) is right
+    assert matches_java_pattern(pattern, value) is right
 
 
 def test_possessive_patterns_match_the_same_texts() -> None:
@@ -84,4 +84,4 @@ def test_possessive_patterns_match_the_same_texts() -> None:
     rng = random.Random(5)
     for _ in range(3000):
         text = "".join(rng.choice("aZ0-!") for _ in range(rng.randint(0, 9)))
-        assert matches(HYPHENED, text) is bool(re.fullmatch(HYPHENED, text)), text
+        assert matches_java_pattern(HYPHENED, text) is bool(re.fullmatch(HYPHENED, text)), text

@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.emulator.controlplane.api.codec.base import HttpRequest
-from aurora_lab.emulator.controlplane.api.codec.select import codec_for
-from aurora_lab.emulator.controlplane.api.dispatch import provider_mistakes
+from aurora_lab.emulator.controlplane.api.application import ApiApplication
+from aurora_lab.emulator.controlplane.api.codec.select import select_codec
+from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpRequest
+from aurora_lab.emulator.controlplane.api.dispatch import find_provider_mismatches
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
-from aurora_lab.emulator.controlplane.api.server import Application
 from aurora_lab.emulator.controlplane.moto.mount import make_app
 from support.fuzzing import authorization
 from support.stub_region import StubProvider, call, error_of, rds
@@ -59,7 +59,7 @@ class Scaling:
 
 
 @pytest.fixture
-def app() -> Application:
+def app() -> ApiApplication:
     return make_app({"rds": Rds(), "application-autoscaling": Scaling(), "dsql": StubProvider("dsql")})
 
 
@@ -116,13 +116,13 @@ BAD = "InvalidParameterValue"
         ("", "", "MissingAction", "must contain the parameter Action"),
     ],
 )  # fmt: skip
-def test_bad_parameters(app: Application, action: str, fields: str, code: str, words: str) -> None:
+def test_bad_parameters(app: ApiApplication, action: str, fields: str, code: str, words: str) -> None:
     status, found, message = rds(app, action, fields)
     assert (status, found) == (400, code)
     assert words in message
 
 
-def test_a_good_request(app: Application) -> None:
+def test_a_good_request(app: ApiApplication) -> None:
     status, headers, body = call(app, "Action=DescribeDBClusters&Version=2014-10-31&Unknown.1=ignored")
     assert status == 200
     assert headers["content-type"] == "text/xml"
@@ -144,15 +144,15 @@ def test_a_good_request(app: Application) -> None:
 def test_an_empty_option_is_none_where_nothing_is_changed(
     operation: str, fields: str, parameters: dict[str, str]
 ) -> None:
-    codec = codec_for("rds")
+    codec = select_codec("rds")
     request = HttpRequest("POST", "/", f"Action={operation}&Version=2014-10-31", {}, fields.encode())
-    assert codec.parse(request, codec.operation(request)) == parameters
+    assert codec.parse_params(request, codec.resolve_operation(request)) == parameters
 
 
 @pytest.mark.parametrize(
     "body", ["Action=DescribeDBClusters&Version=2014-09-01", "Action=DescribeDBClusters"]
 )
-def test_unsupported_version(app: Application, body: str) -> None:
+def test_unsupported_version(app: ApiApplication, body: str) -> None:
     assert error_of(call(app, body))[:2] == (400, "InvalidAction")
 
 
@@ -165,22 +165,22 @@ def test_unsupported_version(app: Application, body: str) -> None:
         b"Action=DescribeDBClusters&Version=2014-10-31" + b"&a" * 10_001,
     ],
 )
-def test_malformed_forms(app: Application, body: bytes) -> None:
+def test_malformed_forms(app: ApiApplication, body: bytes) -> None:
     assert error_of(call(app, body))[:2] == (404, "MalformedQueryString")
 
 
-def test_oversized_body(app: Application) -> None:
+def test_oversized_body(app: ApiApplication) -> None:
     status, code, message = rds(app, "DescribeDBClusters", "X=" + "y" * (1 << 20))
     assert (status, code) == (413, "RequestEntityTooLarge")
     assert "1048576" in message
 
 
 @pytest.mark.parametrize("method", ["PUT", "DELETE", "PATCH"])
-def test_wrong_method(app: Application, method: str) -> None:
+def test_wrong_method(app: ApiApplication, method: str) -> None:
     assert error_of(call(app, "Action=DescribeDBClusters", method=method))[:2] == (405, "MethodNotAllowed")
 
 
-def test_head_has_no_body(app: Application) -> None:
+def test_head_has_no_body(app: ApiApplication) -> None:
     status, headers, body = call(app, method="HEAD")
     assert (status, headers["content-length"], body) == (405, "0", b"")
 
@@ -204,26 +204,26 @@ def test_head_has_no_body(app: Application) -> None:
         (authorization().replace("aws4_request", "aws5"), 403, "SignatureDoesNotMatch"),
     ],
 )
-def test_authorization(app: Application, header: str, status: int, code: str) -> None:
+def test_authorization(app: ApiApplication, header: str, status: int, code: str) -> None:
     assert rds(app, "DescribeDBClusters", Authorization=header)[:2] == (status, code)
 
 
-def test_another_region_is_told_which_one_this_is(app: Application) -> None:
+def test_another_region_is_told_which_one_this_is(app: ApiApplication) -> None:
     assert "us-west-2" in rds(app, "DescribeDBClusters", Authorization=authorization(region="eu-west-1"))[2]
 
 
-def test_web_pages_are_refused(app: Application) -> None:
+def test_web_pages_are_refused(app: ApiApplication) -> None:
     assert rds(app, "DescribeDBClusters", Origin="http://example.com")[:2] == (403, "AccessDenied")
     assert rds(app, "DescribeDBClusters", Sec_Fetch_Site="cross-site")[:2] == (403, "AccessDenied")
 
 
-def test_a_modelled_error(app: Application) -> None:
+def test_a_modelled_error(app: ApiApplication) -> None:
     expected = (404, "DBClusterNotFoundFault", "DBCluster gone not found.")
     assert rds(app, "DescribeDBClusters", "DBClusterIdentifier=gone") == expected
     assert rds(app, "DeleteDBCluster", "DBClusterIdentifier=c") == (409, "SomethingElse", "Why.")
 
 
-def test_operations_and_parameters_that_are_not_implemented(app: Application) -> None:
+def test_operations_and_parameters_that_are_not_implemented(app: ApiApplication) -> None:
     status, code, message = rds(app, "CreateGlobalCluster")
     assert (status, code) == (501, "NotImplemented")
     assert "CreateGlobalCluster" in message
@@ -239,7 +239,7 @@ def test_operations_and_parameters_that_are_not_implemented(app: Application) ->
     [("DescribeDBClusters", "DBClusterIdentifier=broken"), ("StopDBCluster", "DBClusterIdentifier=c")],
 )
 def test_a_mistake_in_a_provider(
-    app: Application, action: str, fields: str, caplog: pytest.LogCaptureFixture
+    app: ApiApplication, action: str, fields: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     with caplog.at_level(logging.ERROR):
         status, code, message = rds(app, action, fields)
@@ -259,7 +259,7 @@ def test_the_lab_has_its_own_paths() -> None:
     assert call(app, path="/_laboratory", Authorization="")[0] == 403
 
 
-def as_json(app: Application, operation: str, document: Any, **headers: str) -> tuple[int, str, str]:
+def as_json(app: ApiApplication, operation: str, document: Any, **headers: str) -> tuple[int, str, str]:
     body = document if isinstance(document, bytes) else json.dumps(document).encode()
     given = {
         "Content_Type": "application/x-amz-json-1.1",
@@ -296,13 +296,13 @@ TARGET = {
         ("NoSuchThing", {}, "UnknownOperationException", "NoSuchThing"),
     ],
 )  # fmt: skip
-def test_json_errors(app: Application, operation: str, document: Any, code: str, words: str) -> None:
+def test_json_errors(app: ApiApplication, operation: str, document: Any, code: str, words: str) -> None:
     status, found, message = as_json(app, operation, document)
     assert (status, found) == (400, code)
     assert words in message
 
 
-def test_json_refusals_before_the_operation(app: Application) -> None:
+def test_json_refusals_before_the_operation(app: ApiApplication) -> None:
     assert as_json(app, "PutScalingPolicy", {})[:2] == (501, "NotImplemented")
     assert as_json(app, "X", {}, Authorization="")[:2] == (403, "MissingAuthenticationTokenException")
     assert as_json(app, "X", {}, Authorization="AWS4-HMAC-SHA256 x")[1] == "IncompleteSignatureException"
@@ -310,7 +310,7 @@ def test_json_refusals_before_the_operation(app: Application) -> None:
     assert as_json(app, "X", {}, Authorization=wrong_region)[:2] == (403, "InvalidSignatureException")
 
 
-def test_rest_json_errors(app: Application) -> None:
+def test_rest_json_errors(app: ApiApplication) -> None:
     signed = {"Authorization": authorization("dsql"), "Content_Type": "application/json"}
     status, headers, body = call(app, method="GET", path="/nowhere", **signed)
     assert (status, headers["x-amzn-errortype"]) == (404, "UnknownOperationException")
@@ -321,14 +321,14 @@ def test_rest_json_errors(app: Application) -> None:
     assert call(app, method="GET", path="/cluster/%ff", **signed)[0] == 400
 
 
-def test_repeated_text_is_cut_and_made_harmless(app: Application) -> None:
+def test_repeated_text_is_cut_and_made_harmless(app: ApiApplication) -> None:
     _, _, message = rds(app, "CreateDBCluster", f"{CREATE}&Port={'z' * 100_000}%1b")
     assert len(message) < 400
     _, _, message = rds(app, "CreateDBCluster", f"{CREATE}&Port=%1b%3Cb%3E")
     assert "\ufffd<b>" in message
 
 
-def test_markers_are_opaque_but_checked(app: Application) -> None:
+def test_markers_are_opaque_but_checked(app: ApiApplication) -> None:
     forged = base64.b64encode(b"20:DescribeEvents").decode().replace("=", "%3D")
     assert rds(app, "DescribeEvents", f"Marker={forged}")[1] == "InvalidParameterValue"
 
@@ -341,9 +341,9 @@ def test_what_does_not_fit_the_model_is_found() -> None:
 
         def delete_db_cluster(self, *, DBClusterIdentifier: str, **_: object) -> None: ...
 
-    assert provider_mistakes("rds", Careless) == [
+    assert find_provider_mismatches("rds", Careless) == [
         "describe_clusters: rds has no such operation",
         "describe_db_clusters: DBClusterIdentifier needs a default, clients may leave it out",
         "describe_db_clusters: Typo is not a parameter of the operation",
     ]
-    assert provider_mistakes("rds", Rds) == []
+    assert find_provider_mismatches("rds", Rds) == []

@@ -16,8 +16,8 @@ from botocore.model import OperationModel
 from botocore.parsers import create_parser
 from botocore.serialize import create_serializer
 
-from aurora_lab.emulator.controlplane.api.codec.base import HttpRequest, HttpResponse
-from aurora_lab.emulator.controlplane.api.codec.select import codec_for
+from aurora_lab.emulator.controlplane.api.codec.select import select_codec
+from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpRequest, HttpResponse
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.api.models import error_code, service_model
 from support.chance import seeded
@@ -66,12 +66,12 @@ def test_every_rds_operation_is_covered() -> None:
 @pytest.mark.parametrize(("service", "name"), operations())
 def test_inputs(service: str, name: str, rng: random.Random) -> None:
     operation = service_model(service).operation_model(name)
-    codec = codec_for(service)
+    codec = select_codec(service)
     for _ in range(ROUNDS):
         given = full_value(operation.input_shape, rng) if operation.input_shape else {}
         request = client_request(operation, given)
-        assert codec.operation(request).name == name
-        assert codec.parse(request, operation) == given
+        assert codec.resolve_operation(request).name == name
+        assert codec.parse_params(request, operation) == given
 
 
 @pytest.mark.parametrize(("service", "name"), operations())
@@ -80,7 +80,7 @@ def test_outputs(service: str, name: str, rng: random.Random) -> None:
     shape = operation.output_shape
     for _ in range(ROUNDS):
         output = full_value(shape, rng, milliseconds=True) if shape else {}
-        response = codec_for(service).result(output, operation, "request-1")
+        response = select_codec(service).serialize_result(output, operation, "request-1")
         read = client_reads(response, operation, shape)
         metadata = read.pop("ResponseMetadata")
         assert read == output
@@ -95,7 +95,7 @@ def test_errors(service: str) -> None:
     assert model.error_shapes
     for shape in model.error_shapes:
         error = aws_error(shape.name, "Why <it> failed & more\x00", service)
-        response = codec_for(service).error(error, "request-2")
+        response = select_codec(service).serialize_error(error, "request-2")
         read = client_reads(response, operation, operation.output_shape)
         assert read["Error"]["Code"] == error_code(shape)
         assert read["Error"]["Message"].startswith("Why <it> failed & more")
@@ -108,10 +108,10 @@ def test_errors(service: str) -> None:
 def test_empty_lists_and_missing_members() -> None:
     operation = service_model("rds").operation_model("ModifyDBClusterEndpoint")
     given = {"DBClusterEndpointIdentifier": "e", "StaticMembers": []}
-    assert codec_for("rds").parse(client_request(operation, given), operation) == given
+    assert select_codec("rds").parse_params(client_request(operation, given), operation) == given
     output = {"Endpoint": None, "StaticMembers": [], "_lab": {"private": 1}, "Unknown": "x"}
     shape = operation.output_shape
-    response = codec_for("rds").result(output, operation, "r")
+    response = select_codec("rds").serialize_result(output, operation, "r")
     assert b"private" not in response.body
     assert b"Unknown" not in response.body
     read = client_reads(response, operation, shape)
@@ -126,7 +126,7 @@ def test_both_spellings_of_a_list_and_gaps_in_it() -> None:
         b"&VpcSecurityGroupIds.member.7=sg-2&VpcSecurityGroupIds.member.1=sg-1"
         b"&Tags.Tag.1.Key=k&Tags.Tag.1.Value=v&Unheard.Of.1=x"
     )
-    parsed = codec_for("rds").parse(HttpRequest("POST", "/", "", {}, body), operation)
+    parsed = select_codec("rds").parse_params(HttpRequest("POST", "/", "", {}, body), operation)
     assert parsed["VpcSecurityGroupIds"] == ["sg-1", "sg-2"]
     assert parsed["Tags"] == [{"Key": "k", "Value": "v"}]
     assert "Unheard" not in parsed

@@ -11,7 +11,7 @@ import pytest
 from botocore import xform_name
 from botocore.exceptions import ClientError
 
-from aurora_lab.emulator.controlplane.api.dispatch import provider_mistakes
+from aurora_lab.emulator.controlplane.api.dispatch import find_provider_mismatches
 from aurora_lab.emulator.controlplane.api.models import service_model
 from aurora_lab.emulator.controlplane.autoscaling.provider import ScalingProvider
 from support.chance import seeded
@@ -34,7 +34,7 @@ def client(region: Desk) -> Iterator[Any]:
 
 
 def test_every_action_of_the_provider_fits_the_model() -> None:
-    assert provider_mistakes("application-autoscaling", ScalingProvider) == []
+    assert find_provider_mismatches("application-autoscaling", ScalingProvider) == []
 
 
 def test_a_target_is_registered_changed_and_deregistered(client: Any) -> None:

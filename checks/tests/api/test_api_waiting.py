@@ -10,43 +10,49 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.emulator.controlplane.api.server import LOOK_SECONDS, THREADS, Holds, hold, request_of
+from aurora_lab.emulator.controlplane.api.long_polling import (
+    RECHECK_SECONDS,
+    LongPollSlots,
+    long_poll,
+    long_poll_context,
+)
+from aurora_lab.emulator.controlplane.api.server import MAX_THREADS
 from support.stub_region import WAITER_AGENT, post, serving
 
 ASK = "Action=DescribeDBClusters&Version=2014-10-31"
 
 
 @pytest.fixture
-def holds() -> Iterator[Holds]:
+def holds() -> Iterator[LongPollSlots]:
     """Of the waiter who asks in the test."""
-    found = Holds()
-    with request_of(WAITER_AGENT, found):
+    found = LongPollSlots()
+    with long_poll_context(WAITER_AGENT, found):
         yield found
 
 
 def test_nobody_but_a_waiter_is_held() -> None:
     asked: list[int] = []
     began = time.monotonic()
-    assert hold(lambda: bool(asked.append(1)), threading.Condition(), 5.0) is False
+    assert long_poll(lambda: bool(asked.append(1)), threading.Condition(), 5.0) is False
     assert time.monotonic() - began < 1.0
 
 
 @pytest.mark.usefixtures("holds")
 def test_what_is_settled_is_answered_at_once() -> None:
-    assert hold(lambda: True, threading.Condition(), 5.0) is True
+    assert long_poll(lambda: True, threading.Condition(), 5.0) is True
 
 
 @pytest.mark.usefixtures("holds")
 def test_a_deadline_ends_it() -> None:
     began = time.monotonic()
-    assert hold(lambda: False, threading.Condition(), 0.3) is False
+    assert long_poll(lambda: False, threading.Condition(), 0.3) is False
     assert 0.25 < time.monotonic() - began < 3.0
 
 
 @pytest.mark.usefixtures("holds")
 def test_a_change_that_nobody_announces_is_seen() -> None:
-    until = time.monotonic() + 2 * LOOK_SECONDS
-    assert hold(lambda: time.monotonic() > until, threading.Condition(), 10.0) is True
+    until = time.monotonic() + 2 * RECHECK_SECONDS
+    assert long_poll(lambda: time.monotonic() > until, threading.Condition(), 10.0) is True
     assert time.monotonic() - until < 5.0
 
 
@@ -68,24 +74,24 @@ def test_the_condition_is_free_while_it_is_asked() -> None:
                 changed.notify_all()
 
     threading.Timer(0.05, change).start()
-    assert hold(settled, changed, 10.0) is True
+    assert long_poll(settled, changed, 10.0) is True
 
 
 def test_only_so_many_are_held() -> None:
-    holds = Holds(1)
-    with request_of(WAITER_AGENT, holds), holds.place() as first, holds.place() as second:
+    holds = LongPollSlots(1)
+    with long_poll_context(WAITER_AGENT, holds), holds.try_acquire() as first, holds.try_acquire() as second:
         assert (first, second) == (True, False)
         began = time.monotonic()
-        assert hold(lambda: False, threading.Condition(), 5.0) is False
+        assert long_poll(lambda: False, threading.Condition(), 5.0) is False
         assert time.monotonic() - began < 1.0
-    with holds.place() as again:
+    with holds.try_acquire() as again:
         assert again
 
 
-def test_closing_lets_go(holds: Holds) -> None:
+def test_closing_lets_go(holds: LongPollSlots) -> None:
     threading.Timer(0.2, holds.close).start()
     began = time.monotonic()
-    assert hold(lambda: False, threading.Condition(), 20.0) is False
+    assert long_poll(lambda: False, threading.Condition(), 20.0) is False
     assert time.monotonic() - began < 5.0
 
 
@@ -99,7 +105,7 @@ class Held:
 
     def describe_db_clusters(self) -> dict[str, Any]:
         self.asked.release()
-        settled = hold(lambda: self.released, self.changed, 20.0)
+        settled = long_poll(lambda: self.released, self.changed, 20.0)
         return {"DBClusters": [{"Status": "available" if settled else "creating"}]}
 
     def release(self) -> None:
@@ -108,7 +114,7 @@ class Held:
             self.changed.notify_all()
 
 
-@pytest.mark.parametrize("waiters", [30, 2 * THREADS])
+@pytest.mark.parametrize("waiters", [30, 2 * MAX_THREADS])
 def test_held_answers_leave_room_for_others(waiters: int) -> None:
     held = Held()
     with serving({"rds": held}) as server, ThreadPoolExecutor(waiters) as pool:

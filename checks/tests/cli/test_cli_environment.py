@@ -9,13 +9,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from aurora_lab.emulator.client.environment import (
-    SAVED,
-    SECRETS,
-    enter,
-    for_notebook,
-    inside,
-    leave,
-    offline,
+    SAVED_VARIABLE,
+    SECRET_PREFIXES,
+    activation_change,
+    deactivation_change,
+    is_lab_environment,
+    notebook_change,
+    offline_change,
     program_folders,
     user_environment,
 )
@@ -55,7 +55,7 @@ def test_the_environment_leads_to_the_region_and_only_there() -> None:
         "PGSSLSNI": "0",
         "LANG": "C",
     }
-    after = enter(HOME, INFO, TOOLS, before).apply(before)
+    after = activation_change(HOME, INFO, TOOLS, before).apply(before)
     assert after["AWS_ENDPOINT_URL"] == "http://127.0.0.1:4566"
     assert after["AWS_ACCESS_KEY_ID"] == DUMMY_KEY
     assert (after["PGHOSTADDR"], after["PGPORT"]) == ("127.0.0.1", "5499")
@@ -67,51 +67,51 @@ def test_the_environment_leads_to_the_region_and_only_there() -> None:
 @given(environments, paths)
 def test_the_way_back_brings_what_was_there(before: dict[str, str], path: list[str]) -> None:
     before = {**before, "PATH": os.pathsep.join(path)}
-    there = enter(HOME, INFO, TOOLS, before).apply(before)
-    twice = enter(HOME, INFO, TOOLS, there).apply(there)
+    there = activation_change(HOME, INFO, TOOLS, before).apply(before)
+    twice = activation_change(HOME, INFO, TOOLS, there).apply(there)
     for entered in (there, twice):
-        assert leave(HOME, TOOLS, entered).apply(entered) == before
+        assert deactivation_change(HOME, TOOLS, entered).apply(entered) == before
 
 
 @given(environments)
 def test_outside_the_way_back_changes_nothing(before: dict[str, str]) -> None:
     before = {**before, "PATH": "/usr/bin", "AWS_ACCESS_KEY_ID": "AKIDREAL"}
-    assert not inside(before)
-    assert leave(HOME, TOOLS, before).apply(before) == before
+    assert not is_lab_environment(before)
+    assert deactivation_change(HOME, TOOLS, before).apply(before) == before
 
 
 def test_what_uv_run_put_on_the_path_is_not_taken_for_the_shells_own() -> None:
     scripts = program_folders(None)[0]
     before = {"PATH": os.pathsep.join([scripts, "/usr/bin"]), "UV": "/usr/bin/uv"}
-    there = enter(HOME, INFO, TOOLS, before).apply(before)
-    assert leave(HOME, TOOLS, there).apply(there)["PATH"] == "/usr/bin"
+    there = activation_change(HOME, INFO, TOOLS, before).apply(before)
+    assert deactivation_change(HOME, TOOLS, there).apply(there)["PATH"] == "/usr/bin"
     there["PATH"] = os.pathsep.join([scripts, there["PATH"]])
-    assert leave(HOME, TOOLS, there).apply(there)["PATH"] == "/usr/bin"
+    assert deactivation_change(HOME, TOOLS, there).apply(there)["PATH"] == "/usr/bin"
 
 
 def test_no_proxy_stands_between_a_client_and_the_region() -> None:
     before = {"PATH": "/usr/bin", "https_proxy": "http://proxy:3128", "NO_PROXY": "intra.example"}
-    after = enter(HOME, INFO, TOOLS, before).apply(before)
+    after = activation_change(HOME, INFO, TOOLS, before).apply(before)
     assert after["NO_PROXY"] == after["no_proxy"] == "intra.example,127.0.0.1,localhost"
-    assert "NO_PROXY" not in enter(HOME, INFO, TOOLS, {"PATH": "/usr/bin"}).values
+    assert "NO_PROXY" not in activation_change(HOME, INFO, TOOLS, {"PATH": "/usr/bin"}).values
 
 
 def test_node_trusts_the_region_and_whom_it_trusted_before() -> None:
     name, ours, theirs = "NODE_EXTRA_CA_CERTS", str(HOME.ca_file), "/etc/ssl/company.pem"
     for before, after in [({}, ours), ({name: "/aws/global-bundle.pem"}, ours), ({name: theirs}, theirs)]:
-        assert enter(HOME, INFO, TOOLS, before).apply(before)[name] == after
+        assert activation_change(HOME, INFO, TOOLS, before).apply(before)[name] == after
 
 
 def test_a_kernel_never_gets_the_keys_of_a_real_account() -> None:
     before = {"PATH": "/usr/bin", "AWS_ACCESS_KEY_ID": "AKIDREAL", "AWS_SECRET_ACCESS_KEY": "s3cret"}
-    after = enter(HOME, INFO, TOOLS, before, remember=False).apply(before)
+    after = activation_change(HOME, INFO, TOOLS, before, save_secrets=False).apply(before)
     assert "AKIDREAL" not in str(after)
     assert "s3cret" not in str(after)
 
 
 def test_what_is_remembered_survives_damage() -> None:
-    before = {"PATH": "/usr/bin", SAVED: "{not json", "AWS_REGION": "us-west-2"}
-    assert "AWS_REGION" not in leave(HOME, TOOLS, before).apply(before)
+    before = {"PATH": "/usr/bin", SAVED_VARIABLE: "{not json", "AWS_REGION": "us-west-2"}
+    assert "AWS_REGION" not in deactivation_change(HOME, TOOLS, before).apply(before)
 
 
 @pytest.mark.parametrize(
@@ -133,7 +133,7 @@ def test_each_audience_keeps_its_own_part_of_the_users_settings(audience: Audien
         "PGTARGETSESSIONATTRS",
     )
     before = dict.fromkeys(names, "mine")
-    after = enter(HOME, INFO, TOOLS, before, audience=audience).apply(before)
+    after = activation_change(HOME, INFO, TOOLS, before, audience=audience).apply(before)
     assert {name for name in names if after.get(name) == "mine"} == kept
 
 
@@ -142,11 +142,13 @@ def test_a_credential_helper_gets_the_users_environment_without_keys(
     before: dict[str, str], path: list[str]
 ) -> None:
     before = {**before, "PATH": os.pathsep.join(path)}
-    guarded = offline(before).apply(before)
-    kernel = enter(HOME, INFO, TOOLS, guarded, remember=False, audience=Audience.NOTEBOOK).apply(guarded)
-    kernel = for_notebook(kernel).apply(kernel)
+    guarded = offline_change(before).apply(before)
+    kernel = activation_change(
+        HOME, INFO, TOOLS, guarded, save_secrets=False, audience=Audience.NOTEBOOK
+    ).apply(guarded)
+    kernel = notebook_change(kernel).apply(kernel)
     assert user_environment(kernel) == {
-        name: value for name, value in before.items() if not name.startswith(SECRETS)
+        name: value for name, value in before.items() if not name.startswith(SECRET_PREFIXES)
     }
 
 
@@ -164,6 +166,10 @@ def test_a_credential_helper_gets_the_users_environment_without_keys(
 def test_a_program_gets_the_users_python(variables: dict[str, str], path: list[str], first: str) -> None:
     lab = program_folders(None)[0]
     before = {**variables, "PATH": os.pathsep.join(path).replace("LAB", lab)}
-    folders = enter(HOME, INFO, TOOLS, before, audience=Audience.PROGRAM).values["PATH"].split(os.pathsep)
+    folders = (
+        activation_change(HOME, INFO, TOOLS, before, audience=Audience.PROGRAM)
+        .values["PATH"]
+        .split(os.pathsep)
+    )
     assert folders[:2] == [str(HOME.programs), first.replace("LAB", lab)]
     assert str(TOOLS) in folders

@@ -25,7 +25,7 @@ def test_a_container_prints_its_link_between_the_words_about_it(
         ready("http://127.0.0.1:8888/lab")
 
     monkeypatch.setattr(jupyter, "serve", serve)
-    monkeypatch.setattr(client, "stop", lambda home: None)  # noqa: ARG005 - as it is called
+    monkeypatch.setattr(client, "stop_region", lambda home: None)  # noqa: ARG005 - as it is called
     printed = run("serve", "--port", "8899").stdout.splitlines()
     assert printed[-3].endswith("Open this address in your browser:")
     assert printed[-2].startswith("http://")

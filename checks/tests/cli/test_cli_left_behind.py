@@ -162,7 +162,7 @@ def machine() -> Iterator[Machine]:
         try:
             yield found
         finally:
-            client.stop(found.home)
+            client.stop_region(found.home)
             shutil.rmtree(found.home.data, ignore_errors=True)
 
 

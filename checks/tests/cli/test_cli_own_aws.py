@@ -10,14 +10,14 @@ import pytest
 
 from aurora_lab.cli.region import doctor
 from aurora_lab.emulator.client import launchers
-from aurora_lab.emulator.client.environment import enter, leave
-from aurora_lab.emulator.client.launchers import lead_aws_cli
+from aurora_lab.emulator.client.environment import activation_change, deactivation_change
+from aurora_lab.emulator.client.launchers import configure_shell_clients
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from support.aws_programs import pretended
 from support.running import ran
 
 INFO = RegionInfo(1, 4566, "127.0.0.1", 5499, "token", "us-west-2", "embedded")
-LAB = Path(launchers.lab_folders()[0]) / "aws"
+LAB = Path(launchers.lab_bin_folders()[0]) / "aws"
 
 
 @pytest.mark.parametrize(
@@ -43,25 +43,25 @@ def test_a_lab_shell_has_the_learners_aws_but_no_other_program_of_its_folder(tmp
     (own.parent / "python").symlink_to("/bin/false")
     home, before = Home(tmp_path / "home"), {"PATH": str(own.parent)}
     home.folder.mkdir()
-    lead_aws_cli(home, INFO, before)
+    configure_shell_clients(home, INFO, before)
     assert home.programs.stat().st_mode & 0o777 == 0o700, "other users' shells pass it by"
-    shell = enter(home, INFO, None, before).apply(before)
+    shell = activation_change(home, INFO, None, before).apply(before)
     ask = ["/bin/sh", "-c", "command -v python; aws rds 'two words'"]
     python, said = ran(ask, env=shell).stdout.splitlines()
     assert Path(python).parent == LAB.parent
     assert said == "aws-cli/2.36.47 ['rds', 'two words']"
-    assert leave(home, None, shell).apply(shell) == before
+    assert deactivation_change(home, None, shell).apply(shell) == before
     own.unlink()
     assert ran(["aws", "--version"], env=shell).stdout.startswith("aws-cli/1."), "the lab's own stands in"
-    lead_aws_cli(home, INFO, shell)
+    configure_shell_clients(home, INFO, shell)
     assert not (home.programs / "aws").exists()
 
 
 def test_a_program_is_asked_for_its_version_only_once(tmp_path: Path) -> None:
     own = pretended(tmp_path / "own", "1.47.0")
     for _process in range(2):
-        launchers.version.cache_clear()
-        launchers.lead_to_aws_cli(tmp_path / "programs", {"PATH": str(own.parent)})
+        launchers.aws_cli_version.cache_clear()
+        launchers.update_aws_launcher(tmp_path / "programs", {"PATH": str(own.parent)})
     assert (own.parent / "asked").read_text() == "."
 
 
@@ -78,7 +78,7 @@ def test_the_doctor_accuses_no_aws_that_is_only_slow(tmp_path: Path, monkeypatch
     slow = tmp_path / "aws"
     slow.write_text("#!/bin/sh\nexec sleep 600\n")
     slow.chmod(0o755)
-    monkeypatch.setattr(launchers, "PATIENCE", 0.1)
+    monkeypatch.setattr(launchers, "VERSION_TIMEOUT_SECONDS", 0.1)
     monkeypatch.setattr(doctor, "program_folders", lambda _: [])
     found = doctor.check_aws({"PATH": f"{tmp_path}:/bin"})
     assert found.found == f"{slow} did not say its version"

@@ -15,7 +15,7 @@ import psutil
 import pytest
 
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.client.client import endpoint_addresses
+from aurora_lab.emulator.client.client import endpoint_ip_addresses
 from aurora_lab.emulator.client.environment import program_folders
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.runtime.processes import is_alive
@@ -71,9 +71,9 @@ def test_a_region_that_jupyterlab_started_stops_from_another_process(tmp_path: P
             assert time.monotonic() - begun < 30
             bash("aurora-lab start --runtime embedded", home)
             assert "The region goes on" in lab.end()
-        assert client.running(home) is not None
+        assert client.find_running_region(home) is not None
     finally:
-        client.stop(home)
+        client.stop_region(home)
         shutil.rmtree(home.data, ignore_errors=True)
         shutil.rmtree(folder)
 
@@ -93,7 +93,7 @@ def test_what_the_readme_has_one_type_in_a_terminal_works() -> None:
         assert stopped.stdout.splitlines()[-1] == "The region is not running."
         assert bash("aurora-lab status", home, check=False).returncode == 1
     finally:
-        client.stop(home)
+        client.stop_region(home)
         shutil.rmtree(home.data, ignore_errors=True)
         shutil.rmtree(folder)
 
@@ -142,7 +142,7 @@ with socket.create_connection(("{host}", os.environ["PGPORT"])) as plain:
 """
     done = bash('eval "$(aurora-lab env)"; aurora-lab hosts; python -c "$DRIVER"', real.home, DRIVER=driver)
     *listed, version = done.stdout.splitlines()
-    assert f"{endpoint_addresses(real.home)[host]} {host}" in listed
+    assert f"{endpoint_ip_addresses(real.home)[host]} {host}" in listed
     assert version.startswith("TLS")
 
 
@@ -172,10 +172,10 @@ def test_reset_ends_the_servers_of_a_region_that_was_killed() -> None:
         # They are orphans, which stay zombies in a container whose first process doesn't reap them.
         eventually(lambda: not any(map(is_alive, servers)), "its servers have ended")
         region.start()
-        assert client.status(region.home)["clusters"] == []
+        assert client.region_status(region.home)["clusters"] == []
         assert name not in bash("aurora-lab status", region.home).stdout
     finally:
-        client.stop(region.home)
+        client.stop_region(region.home)
         shutil.rmtree(region.home.data, ignore_errors=True)
         shutil.rmtree(folder)
 

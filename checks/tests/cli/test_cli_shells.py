@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.cli.region.connect import SHELLS, detect, render
-from aurora_lab.emulator.client.environment import Change
+from aurora_lab.emulator.client.environment import EnvironmentChange
 from support.running import ran
 
 NASTY = {
@@ -40,7 +40,7 @@ def evaluated(shell: str, lines: str, environ: dict[str, str]) -> dict[str, str]
 @pytest.mark.parametrize("shell", SHELLS)
 def test_a_real_shell_gets_every_value_as_it_is(shell: str, tmp_path: Path) -> None:
     path = os.pathsep.join([str(tmp_path / "a 'b' $c"), "/usr/bin", "/bin"])
-    change = Change({**NASTY, "PATH": path}, ("GONE", "NEVER_THERE"))
+    change = EnvironmentChange({**NASTY, "PATH": path}, ("GONE", "NEVER_THERE"))
     before = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "GONE": "x", "STAYS": "y"}
     after = evaluated(shell, render(change, shell), before)
     assert {name: after.get(name) for name in NASTY} == NASTY
@@ -50,7 +50,7 @@ def test_a_real_shell_gets_every_value_as_it_is(shell: str, tmp_path: Path) -> N
 
 
 def test_an_eval_without_quotes_works_for_plain_values() -> None:
-    lines = render(Change({"ONE": "1", "TWO": "two"}, ("GONE",)), "bash")
+    lines = render(EnvironmentChange({"ONE": "1", "TWO": "two"}, ("GONE",)), "bash")
     done = ran(
         ["bash", "--norc", "-c", 'eval $1; echo "$ONE $TWO ${GONE-gone}"', "-", lines],
         env={"PATH": os.environ["PATH"], "GONE": "x"},

@@ -56,7 +56,7 @@ class Silent:
 @pytest.fixture(autouse=True)
 def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
     """Nobody answers, however long one waits."""
-    monkeypatch.setattr(client, "ASK_SECONDS", 0.2)
+    monkeypatch.setattr(client, "PROBE_TIMEOUT_SECONDS", 0.2)
 
 
 @pytest.fixture
@@ -66,8 +66,8 @@ def silent(home: Home) -> Iterator[Silent]:
 
 
 def test_it_is_not_called_stopped(home: Home, silent: Silent) -> None:
-    for ask in (client.running, client.last_seen, client.start):
-        with pytest.raises(client.SilentRegionError, match=rf"runs \(process {silent.process.pid}\)"):
+    for ask in (client.find_running_region, client.find_region_with_status, client.start_region):
+        with pytest.raises(client.RegionUnresponsiveError, match=rf"runs \(process {silent.process.pid}\)"):
             ask(home)
 
 
@@ -81,25 +81,25 @@ def test_commands_say_what_to_do(run: Run, silent: Silent, command: str) -> None
 
 @pytest.mark.parametrize("ends", ["when told", "never"])
 def test_it_can_be_stopped(home: Home, ends: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(client, "STOP_SECONDS", 0.3 if ends == "never" else 60.0)
+    monkeypatch.setattr(client, "STOP_TIMEOUT_SECONDS", 0.3 if ends == "never" else 60.0)
     with closing(Silent(home, ends=ends)) as silent:
-        assert client.stop(home)
+        assert client.stop_region(home)
         assert not psutil.pid_exists(silent.process.pid)
-    assert client.running(home) is None
-    assert not client.stop(home)
+    assert client.find_running_region(home) is None
+    assert not client.stop_region(home)
 
 
 def test_one_that_stands_still_can_be_stopped(home: Home, silent: Silent) -> None:
     os.kill(silent.process.pid, signal.SIGSTOP)
-    assert client.stop(home)
+    assert client.stop_region(home)
     assert not psutil.pid_exists(silent.process.pid)
 
 
 def test_one_that_takes_no_calls_yet_is_waited_for(home: Home, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(client, "START_SECONDS", 0.3)
+    monkeypatch.setattr(client, "START_STALL_SECONDS", 0.3)
     waited: list[str] = []
     with closing(Silent(home, "refuses")), pytest.raises(client.RegionError, match="was not ready"):
-        client.start(home, progress=waited.append)
+        client.start_region(home, progress=waited.append)
     assert set(waited) == {"waiting for a region that is being stopped"}
 
 
@@ -116,7 +116,7 @@ class Hanging:
     def wait(self) -> int:
         return -signal.SIGKILL
 
-    def let_go(self) -> None:
+    def detach(self) -> None:
         raise AssertionError("it was never ready")
 
 
@@ -124,11 +124,11 @@ def test_a_region_may_take_its_time_to_start_while_something_is_fetched(
     home: Home, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     fetched = iter(range(50))
-    monkeypatch.setattr(client, "GUARD_SECONDS", 0.001)
-    monkeypatch.setattr(client, "START_SECONDS", 0.02)
-    monkeypatch.setattr(client, "_fetched", lambda: next(fetched, 50))
+    monkeypatch.setattr(client, "WATCHDOG_POLL_SECONDS", 0.001)
+    monkeypatch.setattr(client, "START_STALL_SECONDS", 0.02)
+    monkeypatch.setattr(client, "_downloaded_bytes", lambda: next(fetched, 50))
     with pytest.raises(client.RegionError, match="ended before it was ready"):
-        client.start(home, launcher=lambda *_: Hanging())
+        client.start_region(home, launcher=lambda *_: Hanging())
     assert next(fetched, None) is None
 
 
@@ -138,5 +138,5 @@ def test_another_process_of_the_same_id_is_no_region(home: Home, silent: Silent)
     assert info is not None
     silent.close()
     home.write_info(replace(info, pid=os.getppid()))
-    assert client.running(home) is None
-    assert not client.stop(home)
+    assert client.find_running_region(home) is None
+    assert not client.stop_region(home)

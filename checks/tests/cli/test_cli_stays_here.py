@@ -11,8 +11,13 @@ from pathlib import Path
 import botocore.session
 import pytest
 
-from aurora_lab.emulator.client.aws_cli import ElsewhereError, is_here, leads_here, refuse_elsewhere
-from aurora_lab.emulator.client.launchers import AWS_CLI_PLUGIN, lead_aws_cli
+from aurora_lab.emulator.client.aws_cli import (
+    RemoteHostError,
+    block_remote_hosts,
+    has_only_local_endpoints,
+    is_local_host,
+)
+from aurora_lab.emulator.client.launchers import AWS_CLI_PLUGIN, configure_shell_clients
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY, Home, RegionInfo
 from support.running import ran
 
@@ -51,7 +56,7 @@ def test_no_command_of_a_lab_shell_wants_another_machine(
     elsewhere = {
         command: hosts
         for command, each in found.items()
-        if (hosts := [host for host in each["hosts"] if not is_here(host)])
+        if (hosts := [host for host in each["hosts"] if not is_local_host(host)])
     }
     assert elsewhere == {}
     said = {command: each["said"] for command, each in found.items()}
@@ -86,17 +91,17 @@ def test_the_aws_cli_is_held_back_before_it_asks_for_another_machine(
     event: str, arguments: tuple[object, ...], refused: bool
 ) -> None:
     if refused:
-        with pytest.raises(ElsewhereError, match=r"is not in the lab.*--unset"):
-            refuse_elsewhere(event, arguments)
+        with pytest.raises(RemoteHostError, match=r"is not in the lab.*--unset"):
+            block_remote_hosts(event, arguments)
     else:
-        refuse_elsewhere(event, arguments)
+        block_remote_hosts(event, arguments)
 
 
 def test_who_names_an_endpoint_of_another_machine_may_go_there() -> None:
     lab = {"AWS_ENDPOINT_URL": "http://127.0.0.1:4566"}
-    assert leads_here(lab)
-    assert not leads_here({**lab, "AWS_ENDPOINT_URL_S3": "http://minio.example:9000"})
-    assert not leads_here({})
+    assert has_only_local_endpoints(lab)
+    assert not has_only_local_endpoints({**lab, "AWS_ENDPOINT_URL_S3": "http://minio.example:9000"})
+    assert not has_only_local_endpoints({})
 
 
 @pytest.mark.parametrize(
@@ -106,13 +111,13 @@ def test_what_a_learner_has_set_for_the_aws_cli_stays(tmp_path: Path, before: st
     home = Home(tmp_path)
     file = Path(home.environment(INFO)["AWS_CONFIG_FILE"])
     file.write_text(before)
-    lead_aws_cli(home, INFO, {})
+    configure_shell_clients(home, INFO, {})
     after = file.read_text()
     assert after.count(AWS_CLI_PLUGIN) == after.count("[plugins]") == after.count("[default]") == 1
     profile = botocore.session.Session(profile="default")
     profile.set_config_variable("config_file", str(file))
     assert profile.get_credentials().access_key == DUMMY_KEY
     assert [line for line in before.splitlines() if line not in after.splitlines()] == []
-    lead_aws_cli(home, INFO, {})
+    configure_shell_clients(home, INFO, {})
     assert file.read_text() == after
     assert [path.name for path in tmp_path.glob("aws-config*")] == [file.name]

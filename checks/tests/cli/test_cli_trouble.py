@@ -70,7 +70,9 @@ def test_a_region_with_clusters_starts_with_little_room_left(
     monkeypatch.setattr(context.shutil, "disk_usage", lambda _: Usage(10**9, 10**9, 3 * 2**20))
     started = []
     info = RegionInfo(1, 1, "127.0.0.1", 5432, "", "us-west-2", "embedded")
-    monkeypatch.setattr(context.client, "start", lambda *given, **_: started.append(given[0].folder) or info)
+    monkeypatch.setattr(
+        context.client, "start_region", lambda *given, **_: started.append(given[0].folder) or info
+    )
     run("start", "--home", str(home.folder))
     assert started == [home.folder]
 

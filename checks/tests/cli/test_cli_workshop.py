@@ -78,7 +78,9 @@ def test_each_learner_of_a_hub_has_a_region_of_their_own(hub: Hub) -> None:
     refusal.value.close()
     hub.process.send_signal(signal.SIGINT)
     assert hub.process.wait(SECONDS) == 0
-    assert [client.running(hub.home(name)) for name in ("ana", "ben")] == [None, None], "it ends everything"
+    assert [client.find_running_region(hub.home(name)) for name in ("ana", "ben")] == [None, None], (
+        "it ends everything"
+    )
 
 
 @pytest.mark.ci("a class on a hub")
@@ -192,7 +194,7 @@ def test_the_hub_ends_regions_of_learners_who_are_signed_out() -> None:
     """A checkpoint for all starts them, and no JupyterLab ends them."""
     with running_hub() as another:
         for name in ("ann", "bo"):
-            client.start(another.home(name), "embedded")
+            client.start_region(another.home(name), "embedded")
         another.process.send_signal(signal.SIGINT)
         another.process.wait(SECONDS)
-        assert [client.running(another.home(name)) for name in ("ann", "bo")] == [None, None]
+        assert [client.find_running_region(another.home(name)) for name in ("ann", "bo")] == [None, None]

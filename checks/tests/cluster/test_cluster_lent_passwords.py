@@ -7,7 +7,7 @@ from typing import Any
 
 import psycopg
 
-from aurora_lab.emulator.controlplane.iam_authentication.keeper import Lending
+from aurora_lab.emulator.controlplane.iam_authentication.password_leases import PasswordLeases
 from aurora_lab.emulator.controlplane.store import Store
 from support.small_cluster import SmallCluster
 
@@ -30,13 +30,13 @@ def test_the_next_region_gives_back_what_a_killed_one_has_not(cluster: SmallClus
         return True
 
     store = Store(tmp_path / "state.db")
-    killed = Lending(store).password("cluster", "jane", administrator)
+    killed = PasswordLeases(store).lease_password("cluster", "jane", administrator)
     lent = killed.__enter__()
     assert (signs_in(lent), signs_in(OWN)) == (True, False)
-    Lending(store).mend("cluster", "jane", administrator)
+    PasswordLeases(store).restore_after_crash("cluster", "jane", administrator)
     assert (signs_in(lent), signs_in(OWN)) == (False, True)
 
-    with Lending(store).password("cluster", "jane", administrator):
+    with PasswordLeases(store).lease_password("cluster", "jane", administrator):
         cluster.ask(cluster.one, "ALTER USER jane PASSWORD 'a-new-one-9'")
     assert signs_in("a-new-one-9"), "one that was set meanwhile stays"
     # Here it only pauses, and would end once the store is closed.

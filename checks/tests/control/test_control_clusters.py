@@ -247,7 +247,7 @@ def test_another_port_restarts_every_instance_at_once(region: PaperRegion) -> No
     assert all(plane.there[name] is not server for name, server in before.items())
     shown = region.rds("DescribeDBInstances")["DBInstances"]
     assert {item["Endpoint"]["Port"] for item in shown} == {port}
-    assert region.zone.find(region.described("shop")["Endpoint"]).port == port
+    assert region.zone.find_record(region.described("shop")["Endpoint"]).port == port
     before = dict(plane.there)
     region.rds("ModifyDBCluster", DBClusterIdentifier="shop", Port=port)
     region.settled("shop")

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.emulator.controlplane.api.dispatch import method_name
+from aurora_lab.emulator.controlplane.api.dispatch import provider_method_name
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.api.models import service_model
 from aurora_lab.emulator.controlplane.interfaces import operations
@@ -45,7 +45,7 @@ def documented() -> dict[str, list[str]]:
         and shape is not None
         and "Filters" in shape.members
         # Where a list is always empty, nothing is left out.
-        and getattr(RdsProvider, method_name(name)).__module__ != provider.__name__
+        and getattr(RdsProvider, provider_method_name(name)).__module__ != provider.__name__
     }
 
 

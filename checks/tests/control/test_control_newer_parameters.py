@@ -54,12 +54,12 @@ def newer_client(served: Served, service: str, fields: dict[str, Any]) -> Any:
 
 def test_list_is_that_of_the_pinned_botocore() -> None:
     project = tomllib.loads((Path(aurora_lab.__file__).parents[1] / "pyproject.toml").read_text())
-    text = dispatch.KNOWN_PARAMETERS.read_text()
+    text = dispatch.KNOWN_PARAMETERS_FILE.read_text()
     listed = text.partition("\n")[0].removeprefix("# botocore ")
     assert f"botocore=={listed}" in project["tool"]["uv"]["constraint-dependencies"]
     assert set(known_parameters.SERVICES) == set(PROVIDERS)
     if version("botocore") == listed:
-        assert text == known_parameters.listing()
+        assert text == known_parameters.render_known_parameters()
 
 
 @pytest.mark.parametrize(

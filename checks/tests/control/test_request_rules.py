@@ -10,8 +10,10 @@ from typing import Any
 import pytest
 
 import aurora_lab
-from aurora_lab.emulator.controlplane.api.dispatch import RequestRules, method_name, pages_of
+from aurora_lab.emulator.controlplane.api.dispatch import provider_method_name
 from aurora_lab.emulator.controlplane.api.models import service_model
+from aurora_lab.emulator.controlplane.api.pagination import find_paginator
+from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
 from aurora_lab.emulator.controlplane.interfaces import members
 from aurora_lab.emulator.controlplane.rds.provider import RdsProvider
 
@@ -43,19 +45,19 @@ TABLES = tables()
 
 @pytest.mark.parametrize("place", TABLES)
 def test_a_table_has_the_members_of_its_operation(place: str) -> None:
-    assert TABLES[place].mistakes() == []
+    assert TABLES[place].find_mismatches() == []
 
 
 def swallowed(operation: str) -> set[str]:
     """Members that an action takes with `**more`, without a name for them."""
-    function = getattr(RdsProvider, method_name(operation), None)
+    function = getattr(RdsProvider, provider_method_name(operation), None)
     parameters = inspect.signature(function).parameters.values() if function else []
     if not any(each.kind is each.VAR_KEYWORD for each in parameters):
         return set()
     shape: Any = service_model("rds").operation_model(operation).input_shape
     # The API's front cuts the pages; no action sees how.
-    pages = pages_of("rds", operation)
-    known = {each.name for each in parameters} | ({pages.marker, pages.limit} if pages else set())
+    pages = find_paginator("rds", operation)
+    known = {each.name for each in parameters} | ({pages.marker_param, pages.limit_param} if pages else set())
     return set(shape.members) - known
 
 
@@ -68,4 +70,6 @@ def test_an_action_that_takes_whatever_comes_has_a_table() -> None:
 def test_every_table_is_read() -> None:
     for table in TABLES.values():
         shown = members(table.service, table.operation)
-        assert (table.done, table.recorded) in [(each.done, each.recorded) for each in shown], table.operation
+        assert (table.applied, table.recorded) in [(each.done, each.recorded) for each in shown], (
+            table.operation
+        )

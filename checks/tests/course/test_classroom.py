@@ -170,7 +170,7 @@ def test_the_teacher_is_no_learner_but_everybodys_region_ends(
     (learners / TEACHER / "region").mkdir(parents=True)
     assert [each.name for each in look(learners, "05")] == ["ann", "bo", "cy"]
     ended: list[Home] = []
-    monkeypatch.setattr("aurora_lab.course.classroom.stop", ended.append)
+    monkeypatch.setattr("aurora_lab.course.classroom.stop_region", ended.append)
     end_regions(learners)
     assert {home.folder.parent.name for home in ended} == {"ann", "bo", "cy", TEACHER}
 

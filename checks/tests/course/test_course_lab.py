@@ -230,7 +230,7 @@ def test_the_clock_is_set_and_a_graders_clock_is_not(
     asked: list[dict[str, Any]] = []
     info = RegionInfo(1, 2, "127.0.0.1", 5432, "token", "us-west-2", "embedded")
     monkeypatch.setattr(Home, "info", lambda _home: info)
-    monkeypatch.setattr(client, "ask", lambda _home, _name, body: asked.append(body) or body)
+    monkeypatch.setattr(client, "call_lab_api", lambda _home, _name, body: asked.append(body) or body)
     monkeypatch.setattr(client, "clock_scale", lambda _home: 100.0)
     assert repr(notebook.lab.clock(60)) == "• The lab clock runs 60 times as fast as AWS's."
     assert asked == [{"scale": 60}]
@@ -241,7 +241,7 @@ def test_the_clock_is_set_and_a_graders_clock_is_not(
 
 def test_a_fault_is_told_in_words(notebook: Notebook, monkeypatch: pytest.MonkeyPatch) -> None:
     calls = []
-    monkeypatch.setattr(client, "ask", lambda *call: calls.append(call[1:]) or call[2])
+    monkeypatch.setattr(client, "call_lab_api", lambda *call: calls.append(call[1:]) or call[2])
     assert repr(notebook.lab.fault("instance", "library-1")) == "• Instance library-1 has been killed."
     assert repr(notebook.lab.fault("az", "us-west-2a", "undo", "library")) == "• AZ us-west-2a is back."
     asked = {"kind": "az", "name": "us-west-2a", "action": "undo", "cluster": "library"}
@@ -272,7 +272,7 @@ InteractiveShell.instance().run_cell({cell!r})
 
 def test_a_minute_of_aws_passes_by_the_lab_clock(notebook: Notebook, monkeypatch: pytest.MonkeyPatch) -> None:
     assert notebook.lab.minute() == 60.0, "no region runs"
-    monkeypatch.setattr(client, "status", lambda _home: {"scale": 50.0})
+    monkeypatch.setattr(client, "region_status", lambda _home: {"scale": 50.0})
     assert (notebook.lab.minute(), notebook.lab.dns_ttl()) == (1.2, 0.1)
 
 

@@ -129,9 +129,9 @@ def test_a_map_goes_on_while_a_cell_runs_and_the_former_one_stands_still(
     assert "This map stopped at " in screen.shown[mine]["note"]
     region.wait_available(cluster)
     former = dict(screen.shown[mine])
-    client.ask(region.home, "fault", {"kind": "storage-node", "name": "a1", "action": "kill"})
+    client.call_lab_api(region.home, "fault", {"kind": "storage-node", "name": "a1", "action": "kill"})
     screen.until(lambda: "a1 killed" in screen.shown[newer]["words"], "the storage node is on the new map")
-    client.ask(region.home, "fault", {"kind": "storage-node", "name": "a1", "action": "undo"})
+    client.call_lab_api(region.home, "fault", {"kind": "storage-node", "name": "a1", "action": "undo"})
     assert screen.shown[mine] == former
     assert len(screen.outputs) == 2, "something else than the two maps was shown"
 
@@ -143,7 +143,7 @@ def test_nothing_is_sent_while_nothing_changes_and_a_region_may_go_and_come_back
     mine = screen.map()
     screen.until(lambda: mine in screen.shown and not screen.busy, "the cell is done")
     try:
-        client.stop(region.home)
+        client.stop_region(region.home)
         screen.until(lambda: screen.shown[mine]["state"] == "away", "the region is gone")
         sent = screen.sent
         screen.run("import threading, time; time.sleep(1.5)")

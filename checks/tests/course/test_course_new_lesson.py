@@ -16,7 +16,7 @@ from aurora_lab.course.classroom import look
 from aurora_lab.course.places import VARIABLE, Places, first_open, read_catalog
 from aurora_lab.course.plaintext import Runner
 from aurora_lab.course.progress import LessonRecord, Progress
-from aurora_lab.emulator.client.environment import enter, program_folders
+from aurora_lab.emulator.client.environment import activation_change, program_folders
 from aurora_lab.grader.grade import Options, grade
 from aurora_lab.grader.items import BY_CHECKPOINT
 from support.local_region import LocalRegion, local_region
@@ -261,7 +261,7 @@ def test_a_notebook_that_its_own_kernel_runs_is_followed(
     terminal = pexpect.spawn(
         sys.executable, ["-m", "aurora_lab.cli", "watch", "98"], env=own, encoding="utf-8", timeout=60
     )
-    environ = enter(real.home, real.info, None, own, remember=False).apply(own)
+    environ = activation_change(real.home, real.info, None, own, save_secrets=False).apply(own)
     said: list[str] = []
     kernel = Runner(tmp_path, environ, "98", said.append)
     try:

@@ -16,8 +16,8 @@ import pytest
 from botocore.awsrequest import AWSPreparedRequest, AWSResponse
 
 from aurora_lab.course.real_aws.session import REGION, CredentialsError, profile_of, real_session
-from aurora_lab.emulator.client.environment import enter
-from aurora_lab.emulator.client.launchers import lab_folders
+from aurora_lab.emulator.client.environment import activation_change
+from aurora_lab.emulator.client.launchers import lab_bin_folders
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from aurora_lab.emulator.runtime.environment import Audience
 from support.lab_surroundings import plain_shell
@@ -87,7 +87,7 @@ def users(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
 def connect(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Connect:
     def to_lab(audience: Audience) -> None:
         info = RegionInfo(1, 9, "127.0.0.1", 5432, "", "us-west-2", "embedded")
-        change = enter(
+        change = activation_change(
             Home(tmp_path / "lab"), info, None, os.environ, audience is Audience.SHELL, audience=audience
         )
         for name in change.unset:
@@ -155,11 +155,11 @@ def test_helper_at_the_end_of_a_chain_of_roles(
 def test_labs_own_aws_does_not_hide_version_2(
     uv: bool, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    monkeypatch.setenv("PATH", lab_folders()[0], prepend=os.pathsep)
+    monkeypatch.setenv("PATH", lab_bin_folders()[0], prepend=os.pathsep)
     if uv:
         monkeypatch.setenv("UV", "uv")
     assert access_key(real_session("recipe", REGION)) == "HELPERKEY"
-    assert helper_runs(tmp_path)[0]["PATH"].startswith(str(tmp_path / "bin") if uv else lab_folders()[0])
+    assert helper_runs(tmp_path)[0]["PATH"].startswith(str(tmp_path / "bin") if uv else lab_bin_folders()[0])
 
 
 def test_connected_shell_keeps_using_the_users_profile(connect: Connect) -> None:

@@ -38,7 +38,7 @@ def shell(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Any:
 
     monkeypatch.setattr("boto3.client", lambda *_, **__: Looking())
     # Some cells ask the lab, which would start the region of whoever runs the tests.
-    monkeypatch.setattr("aurora_lab.emulator.client.client.start", start)
+    monkeypatch.setattr("aurora_lab.emulator.client.client.start_region", start)
     monkeypatch.setattr("os.environ", {"AURORA_LAB_HOME": str(tmp_path)})
     # Lesson 08 has a function of its own in its place, and would leave it to all tests that follow.
     monkeypatch.setattr("socket.gethostbyname", socket.gethostbyname)

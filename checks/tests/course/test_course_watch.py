@@ -68,7 +68,7 @@ def learner() -> Iterator[Learner]:
         yield learner
     finally:
         learner.terminal.close(force=True)
-        client.stop(learner.home)
+        client.stop_region(learner.home)
         shutil.rmtree(learner.home.data, ignore_errors=True)
         shutil.rmtree(folder, ignore_errors=True)
 

@@ -80,7 +80,7 @@ def test_a_region_that_fails_to_start_leaves_the_kernel_offline(tmp_path: Path, 
     def fail(*_, **__):
         raise RegionError("No.")
 
-    monkeypatch.setattr(surroundings.client, "start", fail)
+    monkeypatch.setattr(surroundings.client, "start_region", fail)
     boto3.client("s3")
     with pytest.raises(RegionError):
         surroundings.enter_region(Home(tmp_path), os.environ)

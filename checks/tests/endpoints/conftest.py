@@ -8,35 +8,35 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.emulator.endpoints.certificates import Authority
+from aurora_lab.emulator.endpoints.certificates import CertificateAuthority
 from aurora_lab.emulator.runtime.base import Runtime
 from support.routed import DNS_ID, REGION, Routed, Servers, routed, servers
 
 
 @pytest.fixture(scope="session")
-def authority() -> Iterator[Authority]:
+def authority() -> Iterator[CertificateAuthority]:
     with tempfile.TemporaryDirectory(prefix="al-certificates-") as folder:
-        made = Authority(Path(folder), DNS_ID, REGION)
-        made.ensure()
+        made = CertificateAuthority(Path(folder), DNS_ID, REGION)
+        made.ensure_certificates()
         yield made
 
 
 @pytest.fixture(scope="session")
-def postgresql(embedded_runtime: Runtime, authority: Authority) -> Iterator[Servers]:
+def postgresql(embedded_runtime: Runtime, authority: CertificateAuthority) -> Iterator[Servers]:
     """Two PostgreSQL servers with TLS, `one` and `two`."""
     with servers(embedded_runtime, authority) as started:
         yield started
 
 
 @pytest.fixture
-def lab(authority: Authority, postgresql: Servers) -> Iterator[Routed]:
+def lab(authority: CertificateAuthority, postgresql: Servers) -> Iterator[Routed]:
     """A router before both servers, with the names that `routed` says."""
     with routed(authority, postgresql.targets) as made:
         yield made
 
 
 @pytest.fixture
-def doors(authority: Authority) -> Iterator[Routed]:
+def doors(authority: CertificateAuthority) -> Iterator[Routed]:
     """A router with nothing behind it yet, for servers of the test's own; short deadlines."""
-    with routed(authority, (), opening_seconds=0.4, server_seconds=0.4) as made:
+    with routed(authority, (), handshake_timeout=0.4, backend_timeout=0.4) as made:
         yield made

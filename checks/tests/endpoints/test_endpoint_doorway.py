@@ -14,10 +14,10 @@ from threading import Thread
 
 import pytest
 
-from aurora_lab.emulator.endpoints.certificates import Authority
+from aurora_lab.emulator.endpoints.certificates import CertificateAuthority
 from aurora_lab.emulator.endpoints.dns import Target
-from aurora_lab.emulator.endpoints.opening import SSL_REQUEST as TO_SERVER
-from aurora_lab.emulator.endpoints.router import OPENING_AT_ONCE, PortTakenError, Router
+from aurora_lab.emulator.endpoints.handshake import SSL_REQUEST as TO_SERVER
+from aurora_lab.emulator.endpoints.router import MAX_CONCURRENT_HANDSHAKES, PortTakenError, Router
 from support.chance import seeded
 from support.hellos import CANCEL, SSL_REQUEST, STARTUP, damaged, in_records, openssl_hello, record
 from support.routed import EMPTY, ONE, Routed, free_port, routed
@@ -85,7 +85,7 @@ def test_a_client_that_gives_up_first_is_noticed(doors: Routed) -> None:
             # Direct TLS is passed on as it is, and the client is gone before an answer: perhaps before that.
             connection.settimeout(10)
             assert read_all(connection) in (b"", openssl_hello(ONE))
-    eventually(lambda: not doors.router.statistics().opening, "nothing is left")
+    eventually(lambda: not doors.router.statistics().handshaking, "nothing is left")
     with socket.create_server(("127.0.0.1", 0)) as silent:
         silent.settimeout(10)
         doors.set(ONE, Target("one", "127.0.0.1", silent.getsockname()[1]))
@@ -204,15 +204,15 @@ def test_a_refused_client_that_does_not_go_on_is_closed(doors: Routed) -> None:
         assert connection.recv(1) == b"S"
         connection.sendall(openssl_hello(EMPTY))
         assert read_all(connection)[0] == 22, "the handshake, and then the end"
-    eventually(lambda: not doors.router.statistics().opening, "nothing is left")
+    eventually(lambda: not doors.router.statistics().handshaking, "nothing is left")
 
 
 def test_many_slow_clients_do_not_keep_others_out(doors: Routed) -> None:
     with contextlib.ExitStack() as stack:
-        for _ in range(OPENING_AT_ONCE + 50):
+        for _ in range(MAX_CONCURRENT_HANDSHAKES + 50):
             stack.enter_context(client(doors))
         assert "no instance is behind" in doors.refusal(EMPTY)
-        assert doors.router.statistics().opening <= OPENING_AT_ONCE
+        assert doors.router.statistics().handshaking <= MAX_CONCURRENT_HANDSHAKES
 
 
 def test_a_port_that_is_taken(doors: Routed) -> None:
@@ -223,9 +223,9 @@ def test_a_port_that_is_taken(doors: Routed) -> None:
     assert doors.router.ports() == (doors.port,)
 
 
-def test_a_router_that_was_closed(authority: Authority) -> None:
+def test_a_router_that_was_closed(authority: CertificateAuthority) -> None:
     with routed(authority, ()) as doors, client(doors, b"\0") as waiting:
-        eventually(lambda: doors.router.statistics().opening, "it is being opened")
+        eventually(lambda: doors.router.statistics().handshaking, "it is being opened")
         doors.router.close()
         with contextlib.suppress(ConnectionError):
             assert waiting.recv(1) == b""
@@ -275,7 +275,7 @@ def test_damaged_openings_over_sockets(doors: Routed, caplog: pytest.LogCaptureF
                     connection.shutdown(socket.SHUT_WR)
                 answer = read_all(connection)
                 assert answer[:1] in (b"", b"S", b"N", b"E", b"\x15", b"\x16"), answer
-    eventually(lambda: not doors.router.statistics().opening, "nothing is left")
+    eventually(lambda: not doors.router.statistics().handshaking, "nothing is left")
     eventually(lambda: not doors.router.statistics().open, "no connection is left")
     assert "no instance is behind" in doors.refusal(EMPTY)
     assert not caplog.records, "no error of the router itself"

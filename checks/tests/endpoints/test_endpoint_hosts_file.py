@@ -10,37 +10,41 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from aurora_lab.emulator.endpoints.hosts_file import (
-    BEGIN,
-    END,
+    BEGIN_MARKER,
+    END_MARKER,
     MarkerError,
-    lines,
-    read,
-    with_lines,
-    without,
-    write,
+    format_entries,
+    read_hosts,
+    remove_lab_block,
+    replace_lab_block,
+    write_hosts,
 )
 
-OURS = lines({"b.example": "127.0.0.2", "a.example": "127.0.0.3"})
+OURS = format_entries({"b.example": "127.0.0.2", "a.example": "127.0.0.3"})
 others = st.text(alphabet="a1. #\t\r\x0b\x85\u2028\udc80\n").map(lambda text: text and f"{text}\n")
 
 
 @given(others, others)
 def test_every_other_line_stays(before: str, after: str) -> None:
-    installed = with_lines(before, OURS)
-    assert installed == before + f"{BEGIN}\n127.0.0.3 a.example\n127.0.0.2 b.example\n{END}\n"
-    assert with_lines(installed, OURS) == installed
-    assert without(installed + after) == before + after
-    assert without(before) == before
+    installed = replace_lab_block(before, OURS)
+    assert installed == before + f"{BEGIN_MARKER}\n127.0.0.3 a.example\n127.0.0.2 b.example\n{END_MARKER}\n"
+    assert replace_lab_block(installed, OURS) == installed
+    assert remove_lab_block(installed + after) == before + after
+    assert remove_lab_block(before) == before
 
 
 def test_a_last_line_without_an_end_gets_one() -> None:
-    assert with_lines("127.0.0.1 localhost", []) == f"127.0.0.1 localhost\n{BEGIN}\n{END}\n"
+    assert (
+        replace_lab_block("127.0.0.1 localhost", []) == f"127.0.0.1 localhost\n{BEGIN_MARKER}\n{END_MARKER}\n"
+    )
 
 
-@pytest.mark.parametrize("text", [f"{BEGIN}\nx\n", f"x\n{END}\n", f"{BEGIN}\n{BEGIN}\n{END}\n"])
+@pytest.mark.parametrize(
+    "text", [f"{BEGIN_MARKER}\nx\n", f"x\n{END_MARKER}\n", f"{BEGIN_MARKER}\n{BEGIN_MARKER}\n{END_MARKER}\n"]
+)
 def test_half_a_pair_of_markers_changes_nothing(text: str) -> None:
-    with pytest.raises(MarkerError, match="without its other one"):
-        without(text)
+    with pytest.raises(MarkerError, match="has no matching marker"):
+        remove_lab_block(text)
 
 
 def test_the_file_keeps_its_bytes_its_rights_and_its_place(tmp_path: Path) -> None:
@@ -48,7 +52,7 @@ def test_the_file_keeps_its_bytes_its_rights_and_its_place(tmp_path: Path) -> No
     real.write_bytes(b"127.0.0.1 localhost\r\n\xff\xfe latin\n")
     real.chmod(0o640)
     link.symlink_to(real)
-    write(link, with_lines(read(link), OURS))
+    write_hosts(link, replace_lab_block(read_hosts(link), OURS))
     assert real.read_bytes().startswith(b"127.0.0.1 localhost\r\n\xff\xfe latin\n# aurora-lab begin\n")
     assert real.stat().st_mode & 0o777 == 0o640
     assert link.is_symlink()
@@ -64,6 +68,6 @@ def test_a_file_that_is_a_mount_is_written_to(tmp_path: Path, monkeypatch: pytes
     monkeypatch.setattr(Path, "replace", busy)
     file = tmp_path / "hosts"
     file.write_text("a longer text than the new one\n")
-    write(file, "short\n")
+    write_hosts(file, "short\n")
     assert file.read_text() == "short\n"
     assert list(tmp_path.iterdir()) == [file]

@@ -43,7 +43,12 @@ def test_a_name_is_read_as_it_was_made(kind: EndpointKind, name: str, dns_id: st
     }[kind]
     host = make(name, dns_id, region)
     expected = HostName(kind, name.lower(), dns_id, region)
-    assert names.parse(host) == names.parse(host.upper()) == names.parse(host + ".") == expected
+    assert (
+        names.parse_host_name(host)
+        == names.parse_host_name(host.upper())
+        == names.parse_host_name(host + ".")
+        == expected
+    )
 
 
 @pytest.mark.parametrize(
@@ -62,4 +67,4 @@ def test_a_name_is_read_as_it_was_made(kind: EndpointKind, name: str, dns_id: st
     ],
 )
 def test_other_names_are_none(host: str) -> None:
-    assert names.parse(host) is None
+    assert names.parse_host_name(host) is None

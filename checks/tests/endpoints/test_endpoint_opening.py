@@ -6,21 +6,20 @@ import random
 
 import pytest
 
-from aurora_lab.emulator.endpoints import opening as module
-from aurora_lab.emulator.endpoints.opening import (
-    MAX_BYTES,
-    MAX_HELLO,
+from aurora_lab.emulator.endpoints import handshake as module
+from aurora_lab.emulator.endpoints.client_hello import MAX_BUFFERED_BYTES, MAX_HELLO_BYTES
+from aurora_lab.emulator.endpoints.handshake import (
     TRANSITIONS,
-    Answer,
     CancelRequest,
-    Event,
-    Gone,
-    Opening,
+    ClientDisconnected,
+    HandshakeEvent,
+    HandshakeParser,
+    HandshakeState,
+    MessageKind,
     PlainStartup,
-    Seen,
-    State,
+    ProtocolViolation,
+    SendReply,
     TlsHello,
-    Violation,
 )
 from support.hellos import (
     CANCEL,
@@ -39,37 +38,37 @@ from support.hellos import (
 )
 
 
-def events(*received: bytes, end: bool = False) -> list[Event]:
+def events(*received: bytes, end: bool = False) -> list[HandshakeEvent]:
     """What an opening says to these bytes, each received once all before it was answered."""
-    opening, found = Opening(), []
+    opening, found = HandshakeParser(), []
     for data in received:
         opening.receive(data)
         while (event := opening.next_event()) is not None:
             found.append(event)
     if end:
-        opening.end()
+        opening.receive_eof()
         while (event := opening.next_event()) is not None:
             found.append(event)
     return found
 
 
-def violation(*received: bytes) -> Violation:
+def violation(*received: bytes) -> ProtocolViolation:
     """The violation that these bytes end in."""
     last = events(*received)[-1]
-    assert isinstance(last, Violation), last
+    assert isinstance(last, ProtocolViolation), last
     return last
 
 
 def test_tls_after_an_ssl_request() -> None:
     hello = openssl_hello()
-    assert events(SSL_REQUEST, hello) == [Answer(b"S"), TlsHello(HOST, ("postgresql",), False, hello)]
+    assert events(SSL_REQUEST, hello) == [SendReply(b"S"), TlsHello(HOST, ("postgresql",), False, hello)]
 
 
 def test_gssapi_is_declined_and_the_opening_goes_on() -> None:
     hello = openssl_hello(protocols=())
     assert events(GSSENC_REQUEST, SSL_REQUEST, hello) == [
-        Answer(b"N"),
-        Answer(b"S"),
+        SendReply(b"N"),
+        SendReply(b"S"),
         TlsHello(HOST, (), False, hello),
     ]
     assert isinstance(events(GSSENC_REQUEST, STARTUP)[-1], PlainStartup)
@@ -83,7 +82,7 @@ def test_direct_tls() -> None:
 
 def test_a_hello_without_a_server_name() -> None:
     assert events(SSL_REQUEST, openssl_hello(name=None)) == [
-        Answer(b"S"),
+        SendReply(b"S"),
         TlsHello(None, ("postgresql",), False, openssl_hello(name=None)),
     ]
     # Before TLS 1.3 a hello may have no extensions at all; and a list of names may have no host name in it.
@@ -104,7 +103,7 @@ def test_a_startup_without_tls() -> None:
 def test_a_cancel_request() -> None:
     assert events(CANCEL) == [CancelRequest(CANCEL)]
     # Keys of protocol 3.2 have up to 256 bytes.
-    long = packet(module.CANCEL_CODE, bytes(260))
+    long = packet(module.CANCEL_REQUEST_CODE, bytes(260))
     assert events(long) == [CancelRequest(long)]
 
 
@@ -132,7 +131,7 @@ def test_what_follows_the_hello_is_passed_on_with_it() -> None:
 
 def test_large_hellos_are_taken_up_to_a_limit() -> None:
     name = server_name(HOST.encode())
-    most = MAX_HELLO - len(made_hello(name, 1)) + 1
+    most = MAX_HELLO_BYTES - len(made_hello(name, 1)) + 1
     for padding in (10_000, most):
         last = events(SSL_REQUEST, in_records(record(made_hello(name, padding)), 16_000))[-1]
         assert isinstance(last, TlsHello)
@@ -141,24 +140,24 @@ def test_large_hellos_are_taken_up_to_a_limit() -> None:
 
 
 def test_memory_is_bounded() -> None:
-    opening = Opening()
+    opening = HandshakeParser()
     opening.receive(SSL_REQUEST)
     opening.next_event()
-    start = record(b"\1" + (MAX_HELLO - 4).to_bytes(3, "big"))
+    start = record(b"\1" + (MAX_HELLO_BYTES - 4).to_bytes(3, "big"))
     most, event = 0, None
     opening.receive(start)
-    for _ in range(MAX_BYTES):
+    for _ in range(MAX_BUFFERED_BYTES):
         opening.receive(record(b"x"))
         event = opening.next_event()
-        most = max(most, opening.buffered)
+        most = max(most, opening.buffered_bytes)
         if event:
             break
-    assert isinstance(event, Violation)
+    assert isinstance(event, ProtocolViolation)
     assert "too long" in event.message
-    assert MAX_BYTES - 10 < most <= MAX_BYTES + 6
-    assert opening.buffered == 0
+    assert MAX_BUFFERED_BYTES - 10 < most <= MAX_BUFFERED_BYTES + 6
+    assert opening.buffered_bytes == 0
     opening.receive(bytes(1000))
-    assert opening.buffered == 0, "once it is done, nothing is kept"
+    assert opening.buffered_bytes == 0, "once it is done, nothing is kept"
     assert opening.next_event() is None
 
 
@@ -173,9 +172,9 @@ def test_memory_is_bounded() -> None:
         ([GSSENC_REQUEST + SSL_REQUEST], "unencrypted data after GSSENC"),
         ([GSSENC_REQUEST, GSSENC_REQUEST], "unexpected GSSENC"),
         ([GSSENC_REQUEST, openssl_hello()], "invalid length"),
-        ([packet(module.SSL_CODE, b"x")], "invalid length"),
-        ([packet(module.CANCEL_CODE, b"1234")], "cancel request"),
-        ([packet(module.CANCEL_CODE, bytes(261))], "cancel request"),
+        ([packet(module.SSL_REQUEST_CODE, b"x")], "invalid length"),
+        ([packet(module.CANCEL_REQUEST_CODE, b"1234")], "cancel request"),
+        ([packet(module.CANCEL_REQUEST_CODE, bytes(261))], "cancel request"),
         ([packet(3 << 16, b"user\0teacher\0")], "terminator"),
         ([packet(3 << 16, b"user\0\0")], "terminator"),
         ([packet(3 << 16)], "terminator"),
@@ -212,8 +211,8 @@ def test_an_old_protocol_is_named() -> None:
 
 
 def test_a_violation_says_whether_the_client_was_in_tls() -> None:
-    assert not violation(SSL_REQUEST, STARTUP).tls
-    assert violation(SSL_REQUEST, record(b"\1\0\0\0")).tls
+    assert not violation(SSL_REQUEST, STARTUP).in_tls
+    assert violation(SSL_REQUEST, record(b"\1\0\0\0")).in_tls
 
 
 @pytest.mark.parametrize(
@@ -221,7 +220,7 @@ def test_a_violation_says_whether_the_client_was_in_tls() -> None:
 )
 def test_garbage_is_refused_at_the_byte_that_shows_it(wrong: bytes) -> None:
     assert events(*(bytes([byte]) for byte in wrong[:-1])) == []
-    assert isinstance(events(wrong)[-1], Violation)
+    assert isinstance(events(wrong)[-1], ProtocolViolation)
 
 
 @pytest.mark.parametrize("length", [8, 10_004])
@@ -231,42 +230,47 @@ def test_lengths_that_may_still_be_right_are_waited_for(length: int) -> None:
 
 @pytest.mark.parametrize("received", [[], [b"\0"], [SSL_REQUEST], [SSL_REQUEST, openssl_hello()[:40]]])
 def test_a_client_that_leaves(received: list[bytes]) -> None:
-    assert events(*received, end=True)[-1] == Gone()
+    assert events(*received, end=True)[-1] == ClientDisconnected()
 
 
 def test_the_table_has_every_state_and_packet() -> None:
     """A client in each state sends each packet: what the table lacks is a violation."""
     reach = {
-        State.START: [],
-        State.ASKED: [GSSENC_REQUEST],
-        State.NEGOTIATED: [SSL_REQUEST],
-        State.DIRECT: [b"\x16"],
+        HandshakeState.START: [],
+        HandshakeState.GSSENC_DECLINED: [GSSENC_REQUEST],
+        HandshakeState.SSL_ACCEPTED: [SSL_REQUEST],
+        HandshakeState.DIRECT_TLS: [b"\x16"],
     }
     send = {
-        Seen.SSL: SSL_REQUEST,
-        Seen.GSSENC: GSSENC_REQUEST,
-        Seen.STARTUP: STARTUP,
-        Seen.CANCEL: CANCEL,
-        Seen.TLS_BYTE: b"\x16",
-        Seen.HELLO: openssl_hello(),
+        MessageKind.SSL: SSL_REQUEST,
+        MessageKind.GSSENC: GSSENC_REQUEST,
+        MessageKind.STARTUP: STARTUP,
+        MessageKind.CANCEL: CANCEL,
+        MessageKind.TLS_BYTE: b"\x16",
+        MessageKind.HELLO: openssl_hello(),
     }
     for state, before in reach.items():
         for seen, data in send.items():
-            opening = Opening()
+            opening = HandshakeParser()
             for part in before:
                 opening.receive(part)
                 opening.next_event()
             assert opening.state is state
-            opening.receive(data[1:] if (state, seen) == (State.DIRECT, Seen.HELLO) else data)
+            opening.receive(
+                data[1:] if (state, seen) == (HandshakeState.DIRECT_TLS, MessageKind.HELLO) else data
+            )
             event = opening.next_event()
             if (state, seen) in TRANSITIONS:
                 assert opening.state is TRANSITIONS[state, seen]
-                assert not isinstance(event, Violation)
-            elif seen is Seen.HELLO and state is State.START:
+                assert not isinstance(event, ProtocolViolation)
+            elif seen is MessageKind.HELLO and state is HandshakeState.START:
                 assert isinstance(event, TlsHello), "a hello begins with the TLS byte"
-            elif seen is Seen.TLS_BYTE and state in (State.NEGOTIATED, State.DIRECT):
-                assert (event is None) is (state is State.NEGOTIATED), (
+            elif seen is MessageKind.TLS_BYTE and state in (
+                HandshakeState.SSL_ACCEPTED,
+                HandshakeState.DIRECT_TLS,
+            ):
+                assert (event is None) is (state is HandshakeState.SSL_ACCEPTED), (
                     "a hello begins with it, and has it once"
                 )
             else:
-                assert isinstance(event, Violation), (state, seen)
+                assert isinstance(event, ProtocolViolation), (state, seen)

@@ -6,45 +6,45 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from aurora_lab.emulator.endpoints.opening import (
-    MAX_BYTES,
-    Answer,
+from aurora_lab.emulator.endpoints.client_hello import MAX_BUFFERED_BYTES
+from aurora_lab.emulator.endpoints.handshake import (
     CancelRequest,
-    Event,
-    Gone,
-    Opening,
+    ClientDisconnected,
+    HandshakeEvent,
+    HandshakeParser,
     PlainStartup,
+    ProtocolViolation,
+    SendReply,
     TlsHello,
-    Violation,
 )
 from support.chance import seeded
 from support.hellos import SEEDS, SSL_REQUEST, damaged, in_records, record
 
 OPENINGS = 100_000
-LAST = (TlsHello, PlainStartup, CancelRequest, Violation, Gone)
+LAST = (TlsHello, PlainStartup, CancelRequest, ProtocolViolation, ClientDisconnected)
 
 
-def open_with(received: list[bytes]) -> list[Event]:
+def open_with(received: list[bytes]) -> list[HandshakeEvent]:
     """Let an opening receive these pieces and then the end; check what always holds."""
-    opening, found = Opening(), []
+    opening, found = HandshakeParser(), []
     for data in (*received, None):
         if data is None:
-            opening.end()
+            opening.receive_eof()
         else:
             opening.receive(data)
         while (event := opening.next_event()) is not None:
             found.append(event)
             assert len(found) <= 3, "at most N, S and a last event"
-        assert opening.buffered <= MAX_BYTES + len(data or b"")
-    assert all(isinstance(event, Answer) and event.data in (b"S", b"N") for event in found[:-1])
+        assert opening.buffered_bytes <= MAX_BUFFERED_BYTES + len(data or b"")
+    assert all(isinstance(event, SendReply) and event.data in (b"S", b"N") for event in found[:-1])
     last = found[-1]
     assert isinstance(last, LAST)
-    if isinstance(last, Violation):
+    if isinstance(last, ProtocolViolation):
         assert last.message
         assert last.sqlstate in ("08P01", "0A000")
     if isinstance(last, TlsHello) and last.server_name is not None:
         assert last.server_name.isprintable()
-    assert opening.buffered == 0
+    assert opening.buffered_bytes == 0
     return found
 
 

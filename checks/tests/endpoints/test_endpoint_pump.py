@@ -18,7 +18,9 @@ from pathlib import Path
 import psutil
 import pytest
 
-from aurora_lab.emulator.endpoints.pump import BUFFER, EpollPoller, PumpProcess, PumpThread, SelectorPoller
+from aurora_lab.emulator.endpoints.forwarder import BUFFER_BYTES, ForwarderThread
+from aurora_lab.emulator.endpoints.forwarder_process import ForwarderProcess
+from aurora_lab.emulator.endpoints.poller import EpollPoller, SelectorPoller
 from aurora_lab.emulator.endpoints.router import raise_file_limit
 from aurora_lab.emulator.runtime import relay
 from support.waiting import eventually
@@ -27,11 +29,11 @@ SMALL = 64 * 1024
 """Bytes that a socket of these tests keeps, so that it is soon full."""
 
 
-AnyPump = PumpThread | PumpProcess
+AnyPump = ForwarderThread | ForwarderProcess
 PUMPS: dict[str, Callable[[], AnyPump]] = {
-    "epoll": lambda: PumpThread(EpollPoller),
-    "selectors": lambda: PumpThread(SelectorPoller),
-    "process": PumpProcess,
+    "epoll": lambda: ForwarderThread(EpollPoller),
+    "selectors": lambda: ForwarderThread(SelectorPoller),
+    "process": ForwarderProcess,
 }
 
 
@@ -76,7 +78,7 @@ def joined(pump: AnyPump, label: str = "one") -> Iterator[Joined]:
     server, far = tcp_pair()
     for end in (near, far):
         end.setblocking(False)
-    pump.add(near, far, label)
+    pump.add_connection(near, far, label)
     with client, server:
         yield Joined(client, server, pump)
 
@@ -109,7 +111,7 @@ def fill(end: socket.socket) -> int:
 
 
 def gone(pump: AnyPump) -> None:
-    eventually(lambda: pump.open() == {}, "the connection is closed")
+    eventually(lambda: pump.count_connections() == {}, "the connection is closed")
 
 
 def test_bytes_go_both_ways(pair: Joined) -> None:
@@ -118,7 +120,7 @@ def test_bytes_go_both_ways(pair: Joined) -> None:
         assert pair.server.recv(100) == b"question %d" % number
         pair.server.sendall(b"answer %d" % number)
         assert pair.client.recv(100) == b"answer %d" % number
-    assert pair.pump.open() == {"one": 1}
+    assert pair.pump.count_connections() == {"one": 1}
 
 
 def test_large_streams_both_ways_at_once(pair: Joined) -> None:
@@ -149,7 +151,7 @@ def test_large_streams_both_ways_at_once(pair: Joined) -> None:
 def test_a_slow_client_holds_its_server_back(pair: Joined) -> None:
     sent = fill(pair.server)
     # What the kernel keeps for four sockets (twice what it is asked for, and some more), and one buffer.
-    assert sent < BUFFER + 4 * 3 * SMALL
+    assert sent < BUFFER_BYTES + 4 * 3 * SMALL
     # The other direction is not held up.
     pair.client.sendall(b"still here")
     assert pair.server.recv(100) == b"still here"
@@ -163,7 +165,7 @@ def test_a_slow_client_holds_its_server_back(pair: Joined) -> None:
 
 def processor_seconds(pump: AnyPump) -> float:
     """What the pump's thread or process has used: what others of this process do does not count."""
-    if isinstance(pump, PumpProcess):
+    if isinstance(pump, ForwarderProcess):
         return sum(psutil.Process(pump.pid).cpu_times()[:2])
     assert pump._thread.ident is not None
     return time.clock_gettime(time.pthread_getcpuclockid(pump._thread.ident))
@@ -200,7 +202,7 @@ def test_a_session_that_the_server_ended_is_not_open(pair: Joined) -> None:
     assert read_all(pair.client) == b"terminated"
     pair.client.close()
     with joined(pair.pump):
-        assert pair.pump.open().total() == 1, "it was counted off once"
+        assert pair.pump.count_connections().total() == 1, "it was counted off once"
 
 
 def test_a_client_that_leaves(pair: Joined) -> None:
@@ -248,7 +250,7 @@ def test_closing_the_relay_closes_connections(name: str) -> None:
         for end in (first.client, first.server, second.client, second.server):
             with contextlib.suppress(ConnectionError):
                 assert end.recv(1) == b""
-    assert pump.open() == {}
+    assert pump.count_connections() == {}
 
 
 def test_a_mac_grants_fewer_files_than_it_says(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -275,8 +277,8 @@ def test_a_thousand_idle_connections(name: str) -> None:
     threads = threading.active_count()
     with contextlib.ExitStack() as stack:
         pairs = [stack.enter_context(joined(pump, f"instance-{number % 3}")) for number in range(1000)]
-        eventually(lambda: sum(pump.open().values()) == 1000, "all are open")
-        assert set(pump.open()) == {"instance-0", "instance-1", "instance-2"}
+        eventually(lambda: sum(pump.count_connections().values()) == 1000, "all are open")
+        assert set(pump.count_connections()) == {"instance-0", "instance-1", "instance-2"}
         assert threading.active_count() <= threads + 1, (
             "one thread watches the process; connections cost none"
         )
@@ -295,15 +297,15 @@ def test_a_thousand_idle_connections(name: str) -> None:
 
 
 @pytest.fixture
-def process() -> Iterator[PumpProcess]:
+def process() -> Iterator[ForwarderProcess]:
     if not hasattr(select, "epoll"):
         pytest.skip("this system hands no sockets over")
-    made = PumpProcess()
+    made = ForwarderProcess()
     yield made
     made.close()
 
 
-def test_a_pump_that_died_is_replaced(process: PumpProcess) -> None:
+def test_a_pump_that_died_is_replaced(process: ForwarderProcess) -> None:
     with joined(process) as lost:
         lost.client.sendall(b"x")
         assert lost.server.recv(1) == b"x"
@@ -311,17 +313,17 @@ def test_a_pump_that_died_is_replaced(process: PumpProcess) -> None:
         first.kill()
         with contextlib.suppress(ConnectionError):
             assert lost.client.recv(1) == b""
-        assert process.open() == {}
+        assert process.count_connections() == {}
         with joined(process) as one:
             one.client.sendall(b"y")
             assert one.server.recv(1) == b"y"
-            assert process.open() == {"one": 1}
+            assert process.count_connections() == {"one": 1}
         assert process.pid != first.pid
 
 
-def test_a_connection_too_many_ends_and_the_others_go_on(process: PumpProcess) -> None:
+def test_a_connection_too_many_ends_and_the_others_go_on(process: ForwarderProcess) -> None:
     with joined(process) as first:
-        eventually(lambda: process.open() == {"one": 1}, "it is taken over")
+        eventually(lambda: process.count_connections() == {"one": 1}, "it is taken over")
         used = {int(file.name) for file in Path(f"/proc/{process.pid}/fd").iterdir()}
         free = next(number for number in itertools.count() if number not in used)
         resource.prlimit(process.pid, resource.RLIMIT_NOFILE, (free + 1, free + 1))
@@ -330,31 +332,31 @@ def test_a_connection_too_many_ends_and_the_others_go_on(process: PumpProcess) -
                 assert second.client.recv(1) == b""
             first.client.sendall(b"x")
             assert first.server.recv(1) == b"x"
-        assert process.open() == {"one": 1}
+        assert process.count_connections() == {"one": 1}
 
 
 def test_the_process_ends_with_whoever_started_it() -> None:
     """Also where nobody could tell it to."""
     pump = made("process")
-    assert isinstance(pump, PumpProcess)
+    assert isinstance(pump, ForwarderProcess)
     with joined(pump):
         running = psutil.Process(pump.pid)
-        pump._line.close()
+        pump._control.close()
         assert running.wait(10) == 0
     pump.close()
 
 
 def test_the_process_is_there_only_for_connections(
-    process: PumpProcess, monkeypatch: pytest.MonkeyPatch
+    process: ForwarderProcess, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("aurora_lab.emulator.endpoints.pump.IDLE_SECONDS", 0.01)
-    asked, ask = [], process._ask
-    monkeypatch.setattr(process, "_ask", lambda question: asked.append(question) or ask(question))
-    assert process.pid is None and process.open() == {}
+    monkeypatch.setattr("aurora_lab.emulator.endpoints.forwarder_process.IDLE_SECONDS", 0.01)
+    asked, ask = [], process._query
+    monkeypatch.setattr(process, "_query", lambda question: asked.append(question) or ask(question))
+    assert process.pid is None and process.count_connections() == {}
     for _ in range(2):
         with joined(process) as one:
             first = process.pid
-            process.abandon("other")
+            process.blackhole("other")
             asked.clear()
             eventually(lambda: len(asked) > 2, "the process has been asked whether it is idle")
             one.client.sendall(b"x")
@@ -363,7 +365,7 @@ def test_the_process_is_there_only_for_connections(
 
 
 def test_a_server_that_vanishes_leaves_its_clients_waiting(pair: Joined) -> None:
-    pair.pump.abandon("one")
+    pair.pump.blackhole("one")
     gone(pair.pump)
     pair.server.close()
     pair.client.sendall(b"are you there?")
@@ -373,7 +375,7 @@ def test_a_server_that_vanishes_leaves_its_clients_waiting(pair: Joined) -> None
     with joined(pair.pump) as later:
         later.client.sendall(b"x")
         assert later.server.recv(1) == b"x", "only connections of that moment are abandoned"
-    pair.pump.release("one")
+    pair.pump.end_blackhole("one")
     pair.client.settimeout(10)
     with pytest.raises(ConnectionError):
         pair.client.recv(1)
@@ -383,7 +385,7 @@ def test_the_pump_process_forwards_in_c() -> None:
     pump = made("process")
     (client, near), (far, server) = tcp_pair(), tcp_pair()
     with client, server, contextlib.closing(pump):
-        pump.add(near, far, "writer")
+        pump.add_connection(near, far, "writer")
         client.sendall(b"ping")
         assert server.recv(4) == b"ping"
         assert any(Path(each.path).parent == relay.FOLDER for each in psutil.Process(pump.pid).memory_maps())

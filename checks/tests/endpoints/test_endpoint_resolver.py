@@ -10,7 +10,7 @@ from dataclasses import replace
 import pytest
 
 from aurora_lab.emulator.endpoints.dns import (
-    SUGGESTIONS,
+    MAX_SUGGESTIONS,
     NoTargetError,
     Record,
     Resolver,
@@ -31,7 +31,7 @@ class Lookup:
         self.resolver = Resolver(self.zone, lambda: self.ttl, random.Random(7), lambda: self.time)
 
     def set(self, *targets: Target, fallback: str = "") -> None:
-        self.zone.replace({"shop": Record("shop", targets, fallback)})
+        self.zone.replace_records({"shop": Record("shop", targets, fallback)})
 
     def answer(self, name: str = "shop") -> str:
         return self.resolver.resolve(name).instance
@@ -72,11 +72,11 @@ def test_the_ttl_is_asked_at_each_lookup() -> None:
 def test_a_cache_that_ignores_the_ttl() -> None:
     lookup = Lookup()
     lookup.set(ONE)
-    lookup.resolver.keep(["SHOP", "nobody"])
+    lookup.resolver.pin_answers(["SHOP", "nobody"])
     lookup.set(TWO)
     lookup.time = 1000.0
     assert lookup.answer() == "one"
-    lookup.resolver.release(["shop"])
+    lookup.resolver.unpin_answers(["shop"])
     assert lookup.answer() == "two"
 
 
@@ -121,16 +121,16 @@ def test_a_name_without_targets_says_why_and_is_not_remembered() -> None:
 def test_an_unknown_name_brings_those_most_like_it() -> None:
     lookup = Lookup()
     names = [f"cluster{number}.example" for number in range(20)] + ["shop.example"]
-    lookup.zone.replace({name: Record(name, (ONE,)) for name in names})
+    lookup.zone.replace_records({name: Record(name, (ONE,)) for name in names})
     with pytest.raises(UnknownNameError) as caught:
         lookup.answer("SHOPS.example")
     assert caught.value.name == "shops.example"
     assert caught.value.existing[0] == "shop.example"
-    assert len(caught.value.existing) == SUGGESTIONS
-    lookup.zone.replace({"shops.example": Record("shops.example", (ONE,))})
+    assert len(caught.value.existing) == MAX_SUGGESTIONS
+    lookup.zone.replace_records({"shops.example": Record("shops.example", (ONE,))})
     assert lookup.answer("shops.example") == "one", "that it was unknown is not remembered"
-    lookup.zone.replace({})
-    lookup.resolver.flush()
+    lookup.zone.replace_records({})
+    lookup.resolver.flush_cache()
     with pytest.raises(UnknownNameError) as caught:
         lookup.answer("shop")
     assert caught.value.existing == ()
@@ -140,7 +140,7 @@ def test_a_deleted_name_lives_on_for_its_ttl() -> None:
     lookup = Lookup(ttl=5)
     lookup.set(ONE)
     lookup.answer()
-    lookup.zone.replace({})
+    lookup.zone.replace_records({})
     assert lookup.answer() == "one"
     lookup.time = 5.0
     with pytest.raises(UnknownNameError):

@@ -17,8 +17,8 @@ import pytest
 from psycopg import pq
 
 from aurora_lab.emulator.endpoints import addresses
-from aurora_lab.emulator.endpoints.addresses import listen as listen_anywhere
-from aurora_lab.emulator.endpoints.certificates import Authority
+from aurora_lab.emulator.endpoints.addresses import create_listener as listen_anywhere
+from aurora_lab.emulator.endpoints.certificates import CertificateAuthority
 from aurora_lab.emulator.endpoints.dns import Target
 from support.routed import (
     CUSTOM,
@@ -65,8 +65,8 @@ def test_psql_with_full_verification(lab: Routed, psql: Path) -> None:
 
 
 def test_another_authority_is_not_trusted(lab: Routed, tmp_path: Path) -> None:
-    other = Authority(tmp_path, "other", REGION)
-    other.ensure()
+    other = CertificateAuthority(tmp_path, "other", REGION)
+    other.ensure_certificates()
     assert "certificate verify failed" in lab.refusal(WRITER, sslrootcert=str(other.ca_file))
 
 
@@ -98,17 +98,17 @@ def test_an_old_answer_leads_to_an_instance_that_is_down(lab: Routed, postgresql
     assert "TTL" in message
     lab.set(WRITER, postgresql.targets[0])
     assert 'instance "shop-old"' in lab.refusal(WRITER), "the answer is kept for its TTL"
-    lab.resolver.flush()
+    lab.resolver.flush_cache()
     assert lab.where(WRITER) == "one"
     assert lab.refused() == {"instance not accepting connections": 2}
 
 
 def test_who_is_told_of_connections_hears_of_those_that_stand(
-    authority: Authority, postgresql: Servers
+    authority: CertificateAuthority, postgresql: Servers
 ) -> None:
     told: list[tuple[str, str]] = []
     note = lambda name, instance, _asked: told.append((name, instance))  # noqa: E731
-    with routed(authority, postgresql.targets, connected=note) as lab:
+    with routed(authority, postgresql.targets, on_connect=note) as lab:
         lab.set("old.example", Target("old", "127.0.0.1", free_port()))
         lab.refusal("old.example")
         lab.where(WRITER)
@@ -191,7 +191,7 @@ def test_statistics_count_open_connections(lab: Routed) -> None:
     with lab.connect(ONE), lab.connect(ONE), lab.connect(TWO):
         assert lab.router.statistics().open == {"one": 2, "two": 1}
     eventually(lambda: lab.router.statistics().open == {}, "all are closed")
-    eventually(lambda: lab.router.statistics().opening == 0, "none is being opened")
+    eventually(lambda: lab.router.statistics().handshaking == 0, "none is being opened")
     assert lab.router.statistics().accepted == before + 3
 
 
@@ -206,14 +206,14 @@ def test_one_more_port(lab: Routed) -> None:
 def test_an_endpoint_answers_on_its_own_port_only(lab: Routed) -> None:
     port = lab.router.listen(0)
     lab.records[TWO] = replace(lab.records[TWO], port=port)
-    lab.zone.replace(lab.records)
+    lab.zone.replace_records(lab.records)
     message = lab.refusal(TWO)
     assert f"{TWO} accepts connections on port {port}, not on {lab.port}" in message
     with connect(TWO, port, lab.authority) as connection:
         assert connection.execute(WHO).fetchone() == ("two",)
     # A port that another program has is no port of the router: the endpoint is found where the others are.
     lab.records[TWO] = replace(lab.records[TWO], port=free_port())
-    lab.zone.replace(lab.records)
+    lab.zone.replace_records(lab.records)
     assert lab.where(TWO) == "two"
 
 
@@ -231,7 +231,7 @@ def test_pgbench(lab: Routed, postgresql: Servers) -> None:
 
 def test_a_client_without_a_server_name_is_known_by_its_address(lab: Routed) -> None:
     """As pgloader's, and libpq's before 14."""
-    own = lab.router.addresses()
+    own = lab.router.ip_addresses()
     assert len(set(own.values())) == len(own)
     assert all(ip_address(address).is_loopback for address in own.values())
     for host, server in {WRITER: "one", READER: "two"}.items():
@@ -245,16 +245,16 @@ def test_a_client_without_a_server_name_is_known_by_its_address(lab: Routed) -> 
 
 
 def test_a_published_port_leads_clients_that_use_no_aurora_name(
-    authority: Authority, postgresql: Servers
+    authority: CertificateAuthority, postgresql: Servers
 ) -> None:
     """As clients of a container do: they ask localhost, or the container's name."""
     first, second = free_port(), free_port()
-    with routed(authority, postgresql.targets, by_port={first: WRITER, second: READER}) as lab:
+    with routed(authority, postgresql.targets, endpoints_by_port={first: WRITER, second: READER}) as lab:
         lab.router.listen(first)
         lab.router.listen(second)
         # Endpoints have a port of their own, which a published one may differ from.
         lab.records[READER] = replace(lab.records[READER], port=first)
-        lab.zone.replace(lab.records)
+        lab.zone.replace_records(lab.records)
         assert "could not translate host name" in lab.refusal("localhost", sslmode="require")
         for lab.port, server in {first: "one", second: "two"}.items():
             assert lab.where("localhost", sslmode="require") == server
@@ -265,26 +265,26 @@ def test_a_published_port_leads_clients_that_use_no_aurora_name(
             assert "no encryption" in lab.refusal("localhost", sslmode="disable")
 
 
-def test_addresses_follow_from_names_and_end_with_them(lab: Routed, authority: Authority) -> None:
-    before = lab.router.addresses()
+def test_addresses_follow_from_names_and_end_with_them(lab: Routed, authority: CertificateAuthority) -> None:
+    before = lab.router.ip_addresses()
     with routed(authority, ()) as other:
         # Another lab on this machine, with the same names at the same port.
-        assert other.router.addresses()[EMPTY] == before[EMPTY], "at another port"
+        assert other.router.ip_addresses()[EMPTY] == before[EMPTY], "at another port"
         other.router.close()
         other.router.start("127.0.0.2", lab.port)
-        taken = other.router.addresses()[EMPTY]
+        taken = other.router.ip_addresses()[EMPTY]
         assert taken not in before.values()
     kept = lab.records.pop(CUSTOM)
-    lab.zone.replace(lab.records)
-    assert lab.router.addresses() == {name: there for name, there in before.items() if name != CUSTOM}
+    lab.zone.replace_records(lab.records)
+    assert lab.router.ip_addresses() == {name: there for name, there in before.items() if name != CUSTOM}
     with pytest.raises(ConnectionRefusedError):
         socket.create_connection((before[CUSTOM], lab.port), 5)
     lab.set(CUSTOM, *kept.targets)
-    assert lab.router.addresses() == before
+    assert lab.router.ip_addresses() == before
 
 
 def test_where_there_is_one_address_all_share_it(
-    authority: Authority, postgresql: Servers, monkeypatch: pytest.MonkeyPatch
+    authority: CertificateAuthority, postgresql: Servers, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As on macOS."""
 
@@ -293,20 +293,20 @@ def test_where_there_is_one_address_all_share_it(
             raise OSError(errno.EADDRNOTAVAIL, "Can't assign requested address")
         return listen_anywhere(host, port)
 
-    monkeypatch.setattr(addresses, "listen", listen)
+    monkeypatch.setattr(addresses, "create_listener", listen)
     with routed(authority, postgresql.targets) as lab:
-        assert set(lab.router.addresses().values()) == {"127.0.0.1"}
+        assert set(lab.router.ip_addresses().values()) == {"127.0.0.1"}
         assert lab.where(READER) == "two"
         # So a client that sends no server name is known by its port.
         lab.records[READER] = replace(lab.records[READER], port=lab.port)
-        lab.zone.replace(lab.records)
+        lab.zone.replace_records(lab.records)
         unnamed = {"sslsni": 0, "sslmode": "require"}
         for host, server in {WRITER: "one", READER: "two"}.items():
-            address, port = lab.router.doors()[host]
+            address, port = lab.router.socket_addresses()[host]
             with connect(host, port, lab.authority, hostaddr=address, **unnamed) as connection:
                 assert connection.execute(WHO).fetchone() == (server,)
         del lab.records[READER]
-        lab.zone.replace(lab.records)
-        assert READER not in lab.router.doors()
+        lab.zone.replace_records(lab.records)
+        assert READER not in lab.router.socket_addresses()
         with pytest.raises(ConnectionRefusedError):
             socket.create_connection((address, port), 5)

@@ -18,7 +18,7 @@ from typing import Any
 import pytest
 
 from aurora_lab.course.places import find_places
-from aurora_lab.emulator.endpoints.addresses import EVERYWHERE
+from aurora_lab.emulator.endpoints.addresses import ALL_INTERFACES
 from aurora_lab.grader.forked import ALONE
 from aurora_lab.grader.guest import Bridge, read_claim
 from aurora_lab.grader.sandbox import Job, Limits, Sandbox, SandboxError, choose
@@ -201,7 +201,7 @@ def test_a_door_on_all_addresses_leads_only_to_endpoints(sandbox: Sandbox, folde
     if not sandbox.own_network:
         pytest.skip("this machine allows no network namespaces")
     with closing(Speaker("region")) as region, closing(Speaker("other")) as other:
-        doors = [(EVERYWHERE, region.port), (EVERYWHERE, other.port)]
+        doors = [(ALL_INTERFACES, region.port), (ALL_INTERFACES, other.port)]
         out = folder / "share" / "seen.json"
         command = [sys.executable, "-c", LOOK, str(out), "[]", str(region.port), str(other.port)]
         with closing(Bridge(folder / "b", doors, lambda: [("127.0.0.1", region.port)])) as bridge:

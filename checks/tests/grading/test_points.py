@@ -105,7 +105,7 @@ def learner() -> Iterator[Learner]:
         yield Learner(folder)
         home = Home(folder / "home")
         if home.folder.exists():
-            client.stop(home)
+            client.stop_region(home)
             shutil.rmtree(home.data, ignore_errors=True)
 
 

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from botocore.exceptions import ClientError
 
-from aurora_lab.emulator.client.client import endpoint_doors
+from aurora_lab.emulator.client.client import endpoint_socket_addresses
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.data_api.mysql import MySqlSession, MySqlStatement
 from aurora_lab.emulator.controlplane.data_api.session import Login
@@ -70,7 +70,10 @@ def rows(ask: Ask, sql: str, **more: Any) -> list[list[Any]]:
 def session(region: LocalRegion, login: dict[str, str], password: str = "") -> MySqlSession:
     secret = region.boto("secretsmanager").get_secret_value(SecretId=login["secretArn"])["SecretString"]
     endpoint = region.describe("shop")["Endpoint"]
-    door, password = endpoint_doors(region.home)[endpoint], password or json.loads(secret)["password"]
+    door, password = (
+        endpoint_socket_addresses(region.home)[endpoint],
+        password or json.loads(secret)["password"],
+    )
     return MySqlSession(Login(endpoint, *door, MASTER, password, "shop"), 0)
 
 

@@ -19,7 +19,7 @@ from aws_advanced_python_wrapper.errors import FailoverSuccessError
 from botocore.exceptions import ClientError
 from sqlalchemy import create_engine, text
 
-from aurora_lab.emulator.client.client import endpoint_addresses
+from aurora_lab.emulator.client.client import endpoint_ip_addresses
 from aurora_lab.emulator.runtime.mysql.binaries import ensure_mysql_binaries
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, aurora_version_number
 from aurora_lab.testing.cluster import MYSQL, create
@@ -122,7 +122,7 @@ def test_programs_of_all_kinds_connect_unchanged(region: LocalRegion, shop: str)
         with create_engine(address).connect() as session:
             assert session.execute(text("SELECT :word"), {"word": "é'🍕"}).scalar() == "é'🍕"
     # `mysql` has the system look up the name.
-    with found_by_name(endpoint_addresses(region.home), os.environ) as way:
+    with found_by_name(endpoint_ip_addresses(region.home), os.environ) as way:
         program = [
             str(ensure_mysql_binaries(DEFAULT_VERSION).path("mysql")),
             "--ssl-mode=VERIFY_IDENTITY",

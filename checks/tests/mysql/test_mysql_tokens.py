@@ -9,7 +9,7 @@ from typing import Any
 import pymysql
 import pytest
 
-from aurora_lab.emulator.client.client import endpoint_doors
+from aurora_lab.emulator.client.client import endpoint_socket_addresses
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
 from support import further
 from support.local_region import MASTER, PASSWORD, LocalRegion, local_region
@@ -48,7 +48,7 @@ def token(region: LocalRegion, user: str = "jane", host: str = "") -> str:
 
 def ask(region: LocalRegion, user: str, password: str, sql: str = WHO, endpoint: str = "Endpoint") -> Any:
     """The first row; None if the login is denied."""
-    host, port = endpoint_doors(region.home)[region.describe("shop")[endpoint]]
+    host, port = endpoint_socket_addresses(region.home)[region.describe("shop")[endpoint]]
     try:
         connection = pymysql.connect(host=host, port=port, user=user, password=password)
     except pymysql.err.OperationalError as error:

@@ -10,7 +10,7 @@ from typing import Any
 import pymysql
 import pytest
 
-from aurora_lab.emulator.client.client import endpoint_doors
+from aurora_lab.emulator.client.client import endpoint_socket_addresses
 from aurora_lab.emulator.runtime.mysql.server import find_mysql_servers
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, LEGACY_VERSION, aurora_version_number
 from support.local_region import MASTER, PASSWORD, LocalRegion, local_region, unique
@@ -47,7 +47,7 @@ def ask(
     user: str = MASTER,
     password: str = PASSWORD,
 ) -> list[tuple[Any, ...]]:
-    host, port = endpoint_doors(region.home)[region.describe(name)[endpoint]]
+    host, port = endpoint_socket_addresses(region.home)[region.describe(name)[endpoint]]
     connection = pymysql.connect(
         host=host, port=port, user=user, password=password, database="shop", autocommit=True
     )

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.emulator.client.client import stop
+from aurora_lab.emulator.client.client import stop_region
 from aurora_lab.emulator.controlplane.home import Home
 from support.running import ran
 
@@ -66,7 +66,7 @@ def mac(folder: Path) -> Iterator[dict[str, str]]:
         "PATH": f"{place / 'bin'}:/usr/bin:/bin",
         "LANG": "C.UTF-8",
     }
-    stop(Home(data))
+    stop_region(Home(data))
 
 
 def typed(mac: dict[str, str], *words: str, seconds: float = 120) -> str:

@@ -56,7 +56,7 @@ def cluster(program: ModuleType) -> Iterator[ProgramCluster]:
         program.create(made, program.parameters(["postgres", "-c", "fsync=off", "-c", "max_connections=77"]))
         yield made
     finally:
-        client.stop(home)
+        client.stop_region(home)
         shutil.rmtree(home.data, ignore_errors=True)
         shutil.rmtree(folder)
 

@@ -10,7 +10,7 @@ import pytest
 
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from aurora_lab.emulator.endpoints import addresses, names
-from aurora_lab.emulator.endpoints.certificates import Authority
+from aurora_lab.emulator.endpoints.certificates import CertificateAuthority
 from aurora_lab.emulator.endpoints.dns import Record, Resolver, Zone
 from aurora_lab.emulator.endpoints.router import Router
 from aurora_lab.testing import local_names
@@ -44,7 +44,7 @@ def test_python_resolves_the_public_port_to_the_current_own_one(
 ) -> None:
     home, redirects = Home(tmp_path), {READER: (3306, 50000)}
     home.write_info(RegionInfo(1, 4566, "127.0.0.1", 5432, "token", REGION, "embedded"))
-    monkeypatch.setattr(local_names, "endpoint_addresses", lambda *_: {READER: "127.0.0.1"})
+    monkeypatch.setattr(local_names, "endpoint_ip_addresses", lambda *_: {READER: "127.0.0.1"})
     monkeypatch.setattr(local_names, "endpoint_redirects", lambda *_: redirects)
     resolve = local_names.LocalNames(home, lambda host, port: (host, port))
     assert resolve(READER, 3306) == ("127.0.0.1", 50000)
@@ -54,23 +54,23 @@ def test_python_resolves_the_public_port_to_the_current_own_one(
 
 
 def test_router_redirects_only_mysql_endpoints(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    usual = addresses.listen
+    usual = addresses.create_listener
 
     def listen(host: str, port: int) -> socket.socket:
         if host != "127.0.0.1":
             raise OSError(errno.EADDRNOTAVAIL, "Can't assign requested address")
         return usual(host, port)
 
-    monkeypatch.setattr(addresses, "listen", listen)
-    authority, zone = Authority(tmp_path, DNS_ID, REGION), Zone()
-    authority.ensure()
-    mysql = {name: Record(name, (), port=3306, greets=True) for name in (WRITER, READER)}
-    zone.replace({**mysql, POSTGRESQL: Record(POSTGRESQL, ())})
+    monkeypatch.setattr(addresses, "create_listener", listen)
+    authority, zone = CertificateAuthority(tmp_path, DNS_ID, REGION), Zone()
+    authority.ensure_certificates()
+    mysql = {name: Record(name, (), port=3306, server_speaks_first=True) for name in (WRITER, READER)}
+    zone.replace_records({**mysql, POSTGRESQL: Record(POSTGRESQL, ())})
     router = Router(Resolver(zone, lambda: 0.0), list, authority.certificate, authority.key)
     router.start()
     try:
-        doors = router.doors()
-        assert router.redirects() == {name: (3306, doors[name][1]) for name in mysql}
+        doors = router.socket_addresses()
+        assert router.port_redirects() == {name: (3306, doors[name][1]) for name in mysql}
         assert doors[WRITER] != doors[READER]
     finally:
         router.close()

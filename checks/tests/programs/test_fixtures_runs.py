@@ -210,7 +210,7 @@ def on_aws() -> Iterator[ProgramCluster]:
     """A cluster that a run knows only by its URL, and by AWS's API."""
     with own_cluster("shop", 1) as cluster:
         # A test may not see its database on the reader at once.
-        client.ask(cluster.home, "replica-lag", {"milliseconds": 500})
+        client.call_lab_api(cluster.home, "replica-lag", {"milliseconds": 500})
         yield cluster
 
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.emulator.client.sweeping import sweep
+from aurora_lab.emulator.client.cleanup import clean_up_orphans
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.endpoints import hosts_file
 from aurora_lab.testing import mysql_client
@@ -31,7 +31,7 @@ from aurora_lab.emulator.endpoints import hosts_file
 from aurora_lab.testing import names
 
 shared, name, address = sys.argv[1:]
-hosts_file.FILE = Path(shared)
+hosts_file.HOSTS_PATH = Path(shared)
 names.own_hosts_file = names.preloaded = lambda *_: None  # as in most containers
 names._in_container = lambda: True
 with names.found_by_name({name: address}, {}) as way:
@@ -98,17 +98,17 @@ def test_the_machines_hosts_file_is_put_back_after_a_kill(
 ) -> None:
     shared = tmp_path / "etc-hosts"
     shared.write_text("127.0.0.1 localhost\n")
-    monkeypatch.setattr(hosts_file, "FILE", shared)
+    monkeypatch.setattr(hosts_file, "HOSTS_PATH", shared)
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     monkeypatch.setattr(tempfile, "tempdir", None)
     command = [sys.executable, "-c", SHARES, str(shared), NAME, ADDRESS]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         assert process.stdout is not None
         assert process.stdout.readline() == "shared file\n"
-        sweep()
+        clean_up_orphans()
         assert f"{ADDRESS} {NAME}\n" in shared.read_text()
         process.kill()
-    sweep()
+    clean_up_orphans()
     assert shared.read_text() == "127.0.0.1 localhost\n"
     assert list(tmp_path.iterdir()) == [shared]
 
@@ -116,7 +116,7 @@ def test_the_machines_hosts_file_is_put_back_after_a_kill(
 def test_mysql_gets_the_address_where_it_can_have_no_hosts_file(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(mysql_client, "endpoint_addresses", lambda _home: {NAME: ADDRESS})
+    monkeypatch.setattr(mysql_client, "endpoint_ip_addresses", lambda _home: {NAME: ADDRESS})
     monkeypatch.setattr(
         mysql_client, "found_by_name", lambda *_: nullcontext(by_driver(tmp_path, ADDRESS, {}))
     )

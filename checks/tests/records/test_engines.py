@@ -6,7 +6,7 @@ from typing import Any, cast
 
 import pytest
 
-from aurora_lab.emulator.controlplane.api.dispatch import provider_mistakes
+from aurora_lab.emulator.controlplane.api.dispatch import find_provider_mismatches
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.engines.engine import Engine
 from aurora_lab.emulator.controlplane.engines.known import ENGINES, engine_of, engine_of_family
@@ -29,7 +29,7 @@ ORDERABLE = {
 
 
 def test_every_method_is_an_operation_of_the_model() -> None:
-    assert provider_mistakes("rds", RdsProvider) == []
+    assert find_provider_mismatches("rds", RdsProvider) == []
 
 
 def test_the_version_that_clusters_get_by_default(call: Client) -> None:

@@ -12,8 +12,8 @@ from pathlib import Path
 import pexpect  # type: ignore[import-untyped]
 import pytest
 
-from aurora_lab.emulator.client.environment import enter
-from aurora_lab.emulator.client.launchers import lead_aws_cli
+from aurora_lab.emulator.client.environment import activation_change
+from aurora_lab.emulator.client.launchers import configure_shell_clients
 from support.local_region import MASTER, PASSWORD, LocalRegion, unique
 
 Type = Callable[[str], str]
@@ -36,8 +36,8 @@ def typed(region: LocalRegion, tmp_path: Path, aws_2: str) -> Type:
         "AWS_PAGER": "less",
         "AWS_CLI_AUTO_PROMPT": "on",
     }
-    lead_aws_cli(region.home, region.info, before)
-    shell = enter(region.home, region.info, None, before).apply(before)
+    configure_shell_clients(region.home, region.info, before)
+    shell = activation_change(region.home, region.info, None, before).apply(before)
 
     def run(command: str) -> str:
         said, code = pexpect.run(

@@ -94,10 +94,10 @@ def test_a_deleted_cluster_still_has_its_bill(region: LocalRegion) -> None:
 @pytest.mark.ci("long scenes")
 def test_a_stopped_region_bills_nothing(region: LocalRegion) -> None:
     name = region.cluster(1, prefix="bill")
-    client.stop(region.home)
+    client.stop_region(region.home)
     region.start()
     region.wait_available(name)
-    ledger = client.ask(region.home, "ledger")
+    ledger = client.call_lab_api(region.home, "ledger")
     assert [scale for _, scale in ledger["scales"]][-3:] == [SCALE, 0, SCALE]
     assert billed(region, name).metered.scales == (SCALE,)
 
@@ -128,7 +128,7 @@ def test_the_command_prices_a_cluster(region: LocalRegion, monkeypatch: pytest.M
 
 
 def _clusters(region: LocalRegion) -> list[dict[str, Any]]:
-    found: list[dict[str, Any]] = client.status(region.home)["clusters"]
+    found: list[dict[str, Any]] = client.region_status(region.home)["clusters"]
     return found
 
 

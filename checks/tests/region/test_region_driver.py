@@ -68,12 +68,12 @@ def test_the_aws_driver_gives_up_an_instance_that_hangs(region: LocalRegion) -> 
     try:
         assert driver.ask(WHERE) == [f"{name}-2"]
         # So slow a clock that the region itself leaves the instance alone meanwhile.
-        client.ask(region.home, "scale", {"scale": 0.1})
+        client.call_lab_api(region.home, "scale", {"scale": 0.1})
         region.fault(f"{name}-2", "freeze")
         answer = driver.ask("SELECT pg_sleep(600)")
         assert isinstance(answer, str), "the driver has ended the call by an error"
     finally:
-        client.ask(region.home, "scale", {"scale": region.scale})
+        client.call_lab_api(region.home, "scale", {"scale": region.scale})
         region.fault(f"{name}-2", "thaw")
         driver.close()
 
@@ -84,7 +84,7 @@ def test_the_aws_driver_sees_through_a_stale_name(region: LocalRegion, plugins: 
     """For one TTL after a failover the cluster's name leads to the old writer; with `stale_dns` to the new one."""
     name = region.cluster(instances=2)
     host = region.describe(name)["Endpoint"]
-    client.ask(region.home, "scale", {"scale": 0.1})  # One TTL takes 50 s.
+    client.call_lab_api(region.home, "scale", {"scale": 0.1})  # One TTL takes 50 s.
     try:
         region.ask(host, WHERE)  # The answer that will be stale.
         region.rds.failover_db_cluster(DBClusterIdentifier=name)
@@ -103,4 +103,4 @@ def test_the_aws_driver_sees_through_a_stale_name(region: LocalRegion, plugins: 
         finally:
             driver.close()
     finally:
-        client.ask(region.home, "scale", {"scale": region.scale})
+        client.call_lab_api(region.home, "scale", {"scale": region.scale})

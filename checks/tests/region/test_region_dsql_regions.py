@@ -68,7 +68,7 @@ class Linked:
         return not self.lab.refusal(**self.login(region))
 
     def fault(self, kind: str, name: str, action: str) -> None:
-        client.ask(self.lab.home, "fault", {"kind": kind, "name": name, "action": action})
+        client.call_lab_api(self.lab.home, "fault", {"kind": kind, "name": name, "action": action})
 
     def delete(self, region: str) -> str:
         identifier = self.made[region]["identifier"]

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from aurora_lab.emulator.controlplane.dsql.statements import Kind, check, split
 from aurora_lab.emulator.controlplane.dsql.transaction import held
 from aurora_lab.emulator.controlplane.pgwire.messages import RefusedError
-from aurora_lab.emulator.controlplane.pgwire.tokens import scan
+from aurora_lab.emulator.controlplane.pgwire.sql_lexer import tokenize_sql
 
 
 @pytest.mark.parametrize(
@@ -50,7 +50,7 @@ def test_only_the_names_of_private_copies_are_rewritten() -> None:
 )
 def test_any_text_can_be_read(sql: str) -> None:
     ends = 0
-    for token in scan(sql):
+    for token in tokenize_sql(sql):
         assert ends <= token.start < token.end <= len(sql)
         ends = token.end
     for statement in split(sql):

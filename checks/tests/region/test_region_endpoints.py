@@ -101,5 +101,5 @@ def test_a_region_whose_pump_died_says_how_it_is_and_takes_connections(region: L
     (pump,) = [process for process in mine if "endpoints.pump" in " ".join(process.cmdline())]
     pump.kill()
     eventually(lambda: pump.status() == psutil.STATUS_ZOMBIE, "it has ended, and nobody has asked for it yet")
-    assert client.status(region.home)["memory_bytes"] > 0
+    assert client.region_status(region.home)["memory_bytes"] > 0
     assert region.ask(region.describe(name)["Endpoint"], WHERE) == [(f"{name}-1",)]

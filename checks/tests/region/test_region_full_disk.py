@@ -13,7 +13,7 @@ import pytest
 from botocore.exceptions import ClientError
 
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.api.errors import internal_failure
+from aurora_lab.emulator.controlplane.api.errors import internal_failure_error
 from aurora_lab.emulator.runtime.disk import is_disk_full_error
 from support.local_region import MASTER, PASSWORD, LocalRegion, eventually, template_folder
 from support.server_place import fill, small_disk
@@ -22,7 +22,7 @@ from support.stub_region import boto, serving
 
 def shown(region: LocalRegion) -> dict[str, Any]:
     """The only cluster, as `aurora-lab status` has it."""
-    (cluster,) = client.status(region.home)["clusters"]
+    (cluster,) = client.region_status(region.home)["clusters"]
     return dict(cluster)
 
 
@@ -59,7 +59,7 @@ def test_a_full_disk_is_named_and_all_comes_back_when_there_is_room() -> None:
             assert shown(region)["problem"] == ""
         finally:
             (disk / "filler").unlink(missing_ok=True)
-            client.stop(region.home)
+            client.stop_region(region.home)
 
 
 def test_a_full_disk_is_known_by_all_its_names() -> None:
@@ -73,8 +73,8 @@ def test_a_full_disk_is_known_by_all_its_names() -> None:
         try:
             raise ValueError("a step failed") from error
         except ValueError as later:
-            assert internal_failure("CreateDBCluster", later).code == "DiskFull"
-    assert internal_failure("CreateDBCluster", ValueError("x")).code == "InternalFailure"
+            assert internal_failure_error("CreateDBCluster", later).code == "DiskFull"
+    assert internal_failure_error("CreateDBCluster", ValueError("x")).code == "InternalFailure"
 
 
 def test_an_upload_that_finds_no_room_says_so(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -84,7 +84,7 @@ def test_a_failover_loses_what_was_on_its_way_and_a_snapshot_keeps_it(lab: Local
     two.follow()
     lab.ask(two.writer, "INSERT INTO paid VALUES (1)")
     two.arrives(AWAY, {1})
-    client.ask(lab.home, "global-lag", {"milliseconds": 20_000})
+    client.call_lab_api(lab.home, "global-lag", {"milliseconds": 20_000})
     try:
         lab.ask(two.writer, "INSERT INTO paid VALUES (2)")
         two.fault("region", HOME, "kill")
@@ -107,7 +107,7 @@ def test_a_failover_loses_what_was_on_its_way_and_a_snapshot_keeps_it(lab: Local
                 GlobalClusterIdentifier=two.name, DbClusterIdentifier=old["DBClusterArn"]
             )
     finally:
-        client.ask(lab.home, "global-lag", {"milliseconds": 100})
+        client.call_lab_api(lab.home, "global-lag", {"milliseconds": 100})
         two.fault("region", HOME, "undo")
     eventually(two.settled, "the old primary follows")
     two.arrives(HOME, {1, 3})

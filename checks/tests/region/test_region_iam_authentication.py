@@ -13,9 +13,12 @@ import boto3
 import psycopg
 import pytest
 
-from aurora_lab.emulator.client.client import endpoint_doors
+from aurora_lab.emulator.client.client import endpoint_socket_addresses
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET
-from aurora_lab.emulator.controlplane.iam_authentication.keeper import Place, why_not
+from aurora_lab.emulator.controlplane.iam_authentication.token_validation import (
+    TokenAudience,
+    token_rejection_reason,
+)
 from support.aws_driver import Driver
 from support.local_proxies import NETWORK
 from support.local_region import LocalRegion, eventually, unique
@@ -102,7 +105,7 @@ def test_only_who_needs_a_token_needs_tls(shop: Shop) -> None:
     region.rds.modify_db_cluster_parameter_group(DBClusterParameterGroupName=group, Parameters=[off])
     cluster = region.cluster(1, EnableIAMDatabaseAuthentication=True, DBClusterParameterGroupName=group)
     host = region.describe(cluster)["Endpoint"]
-    address, port = endpoint_doors(region.home)[host]
+    address, port = endpoint_socket_addresses(region.home)[host]
     plain = {"hostaddr": address, "port": port, "sslmode": "disable"}
     with region.connect(host, **plain) as master:
         master.execute(f"CREATE USER {JANE} IN ROLE rds_iam")
@@ -137,8 +140,8 @@ def test_a_token_is_good_for_fifteen_minutes_on_the_lab_clock(minutes: int, scal
     rds = boto3.client("rds", "us-west-2", aws_access_key_id=DUMMY_KEY, aws_secret_access_key=DUMMY_SECRET)
     token = rds.generate_db_auth_token("shop", 5432, JANE)
     later = datetime.now(UTC) + timedelta(minutes=minutes)
-    place = Place("us-west-2", lambda _host: True, lambda seconds: seconds / scale)
-    said = why_not(token, JANE, place, later)
+    place = TokenAudience("us-west-2", lambda _host: True, lambda seconds: seconds / scale)
+    said = token_rejection_reason(token, JANE, place, later)
     assert (said == "") is good, said
 
 

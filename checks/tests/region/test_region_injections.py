@@ -50,7 +50,9 @@ class Target:
 
     def away(self) -> dict[str, str]:
         """The storage nodes that aren't in sync, and their states."""
-        (found,) = [item for item in client.status(self.region.home)["clusters"] if item["id"] == self.name]
+        (found,) = [
+            item for item in client.region_status(self.region.home)["clusters"] if item["id"] == self.name
+        ]
         return {node["id"]: node["state"] for node in found["volume"]["nodes"] if node["state"] != "in-sync"}
 
     def commits(self, count: int) -> list[float]:
@@ -103,7 +105,7 @@ def test_a_failed_replica_answers_with_old_data_and_catches_up(target: Target) -
 
 def test_three_failed_nodes_hold_up_commits_and_other_faults_stay(target: Target) -> None:
     fault = {"kind": "storage-node", "name": "a1", "cluster": target.name}
-    client.ask(target.region.home, "fault", {**fault, "action": "kill"})
+    client.call_lab_api(target.region.home, "fault", {**fault, "action": "kill"})
     target.ask(f"SELECT aurora_inject_disk_failure(100, i, false, {LONG}) {THREE}")
     eventually(lambda: target.away() == {"a1": "killed", "a2": "paused", "b1": "paused"}, "three are away")
     with closing(target.region.connect(target.host(writer=True))) as connection:
@@ -113,7 +115,7 @@ def test_three_failed_nodes_hold_up_commits_and_other_faults_stay(target: Target
         target.ask(f"SELECT aurora_inject_disk_failure(100, i, true, 1) {THREE}")
         eventually(lambda: not target.ask(waits), "the commit is confirmed")
     eventually(lambda: target.away() == {"a1": "killed"}, "only the injected faults have ended")
-    client.ask(target.region.home, "fault", {**fault, "action": "undo"})
+    client.call_lab_api(target.region.home, "fault", {**fault, "action": "undo"})
 
 
 @further.clusters

@@ -42,7 +42,7 @@ def _read(session: psycopg.Connection[Any]) -> tuple[int, ...]:
 
 def used(region: LocalRegion, name: str) -> int:
     """Bytes of the volume, as they were counted last."""
-    (found,) = [item for item in client.status(region.home)["clusters"] if item["id"] == name]
+    (found,) = [item for item in client.region_status(region.home)["clusters"] if item["id"] == name]
     return int((found["volume"] or {}).get("bytes_used", 0))
 
 

@@ -144,8 +144,8 @@ def test_stopped_cleanly_it_comes_back_with_everything() -> None:
         before = region.info
         from aurora_lab.emulator.client import client
 
-        assert client.stop(region.home) is True
-        assert client.stop(region.home) is False
+        assert client.stop_region(region.home) is True
+        assert client.stop_region(region.home) is False
         assert region.no_servers_left()
         after = region.start()
         # Where it was, unless somebody else (another run of the tests) listens there by now.

@@ -11,7 +11,13 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.emulator.client.metered import GB, LabTime, Series, UnknownClusterError, meter
+from aurora_lab.emulator.client.metering import (
+    GB,
+    LabTimeConverter,
+    Series,
+    UnknownClusterError,
+    measure_cluster_usage,
+)
 from aurora_lab.emulator.controlplane.state.clock import timestamp
 from aurora_lab.emulator.controlplane.state.region_state import Ledger
 from aurora_lab.emulator.controlplane.store import Document, Store
@@ -60,7 +66,9 @@ class Given:
     def __init__(self, **series: list[tuple[float, float]]) -> None:
         self._series = series
 
-    def series(self, metric: str, _dimension: str, _value: str, start: datetime, end: datetime) -> Series:
+    def fetch_series(
+        self, metric: str, _dimension: str, _value: str, start: datetime, end: datetime
+    ) -> Series:
         """As MetricSource.series."""
         found = [
             (NOON + timedelta(minutes=minutes), value) for minutes, value in self._series.get(metric, [])
@@ -173,19 +181,19 @@ def test_a_snapshot_is_noted_until_it_is_deleted(store: Store) -> None:
 
 
 def test_lab_time_stands_still_while_the_region_is_stopped() -> None:
-    time = LabTime([(at(-60), 10.0), (at(6), 0.0), (at(20), 100.0)], NOON)
-    assert time.hours(NOON) == 0
-    assert time.hours(NOON + timedelta(minutes=6)) == time.hours(NOON + timedelta(minutes=20)) == 1
-    assert time.hours(NOON + timedelta(minutes=23)) == 6
-    assert time.scales(NOON, NOON + timedelta(minutes=23)) == [10.0, 100.0]
-    assert time.scales(NOON, NOON + timedelta(minutes=7)) == [10.0]
+    time = LabTimeConverter([(at(-60), 10.0), (at(6), 0.0), (at(20), 100.0)], NOON)
+    assert time.hours_at(NOON) == 0
+    assert time.hours_at(NOON + timedelta(minutes=6)) == time.hours_at(NOON + timedelta(minutes=20)) == 1
+    assert time.hours_at(NOON + timedelta(minutes=23)) == 6
+    assert time.scales_between(NOON, NOON + timedelta(minutes=23)) == [10.0, 100.0]
+    assert time.scales_between(NOON, NOON + timedelta(minutes=7)) == [10.0]
 
 
 # Usage.
 
 
 def test_instances_are_billed_for_their_lab_hours() -> None:
-    found = meter(
+    found = measure_cluster_usage(
         ledger(("shop-1", [span(0, None)]), ("shop-2", [span(6, 12), span(12, 12.5, "db.r6g.xlarge")])),
         Given(),
         "SHOP",
@@ -196,7 +204,7 @@ def test_instances_are_billed_for_their_lab_hours() -> None:
 
 
 def test_what_is_not_measured_is_said() -> None:
-    found = meter(ledger(("shop-1", [span(0, None, "db.serverless")])), Given(), "shop")
+    found = measure_cluster_usage(ledger(("shop-1", [span(0, None, "db.serverless")])), Given(), "shop")
     said = bill(price_book(), found.usage, found.start, found.end)
     assert said.total == 0
     assert [each.partition(" (")[0] for each in said.not_measured] == [
@@ -216,7 +224,7 @@ def test_metric_series_become_curves() -> None:
         VolumeWriteIOPs=every_half_minute[:60],
         ServerlessDatabaseCapacity=[(0.2, 2.0), (30, 4.0), (50, 8.0)],
     )
-    found = meter(ledger(("shop-1", [span(0, 48, "db.serverless")])), metrics, "shop")
+    found = measure_cluster_usage(ledger(("shop-1", [span(0, 48, "db.serverless")])), metrics, "shop")
     usage = found.usage
     assert usage.volume is not None
     assert usage.volume.integral(0, 10) == 5 * 10 + 5 * 20
@@ -228,27 +236,27 @@ def test_metric_series_become_curves() -> None:
     assert serverless.capacity is not None
     assert serverless.capacity.integral(0, 10) == 5 * 2 + 3 * 4
     assert usage.not_measured[0].startswith("log writes of shop in 300 lab minutes (no instance ran then")
-    assert not found.assumed
+    assert not found.assumptions
 
 
 def test_a_stopped_serverless_instance_has_no_capacity() -> None:
     spans = [span(0, 6, "db.serverless"), span(30, None, "db.serverless")]
     metrics = Given(ServerlessDatabaseCapacity=[(0, 2.0), (36, 4.0)])
-    found = meter(ledger(("shop-1", spans)), metrics, "shop")
+    found = measure_cluster_usage(ledger(("shop-1", spans)), metrics, "shop")
     (serverless,) = found.usage.serverless
     assert serverless.capacity is not None
     assert serverless.capacity.integral(0, 10) == 1 * 2 + 5 * 4
-    assert found.assumed == (
+    assert found.assumptions == (
         "ServerlessDatabaseCapacity of shop-1 was first seen 60 lab minutes after the start, "
         "and is taken to have been the same before.",
     )
 
 
 def test_a_volume_that_was_not_published_yet_has_the_size_of_now() -> None:
-    found = meter(ledger(), Given(), "shop", bytes_now=3 * GB)
+    found = measure_cluster_usage(ledger(), Given(), "shop", bytes_now=3 * GB)
     assert found.usage.volume is not None
     assert found.usage.volume.integral(0, 10) == 30
-    assert "taken to be what it is now" in found.assumed[0]
+    assert "taken to be what it is now" in found.assumptions[0]
 
 
 def test_a_snapshot_is_billed_in_full_once_the_retention_period_has_passed() -> None:
@@ -257,10 +265,10 @@ def test_a_snapshot_is_billed_in_full_once_the_retention_period_has_passed() -> 
         {"cluster": "other", "start": at(0), "end": None},
     ]
     volume = Given(VolumeBytesUsed=[(0, 10.0 * GB), (12, 20.0 * GB)])
-    kept = meter(ledger(now=60 * 3, snapshots=snapshots), volume, "shop")
+    kept = measure_cluster_usage(ledger(now=60 * 3, snapshots=snapshots), volume, "shop")
     assert kept.usage.snapshots is not None
     assert kept.usage.snapshots.integral(0, 30) == 5 * 10
-    gone = meter(ledger(now=60, snapshots=snapshots, cluster={"end": at(30)}), volume, "shop")
+    gone = measure_cluster_usage(ledger(now=60, snapshots=snapshots, cluster={"end": at(30)}), volume, "shop")
     assert gone.end == 10
     assert gone.usage.snapshots is not None
     assert gone.usage.snapshots.integral(0, 10) == 5 * 10
@@ -269,25 +277,31 @@ def test_a_snapshot_is_billed_in_full_once_the_retention_period_has_passed() -> 
 
 
 def test_a_deleted_cluster_is_billed_until_it_was_gone() -> None:
-    found = meter(ledger(("shop-1", [span(0, 24)]), cluster={"end": at(30)}), Given(), "shop")
+    found = measure_cluster_usage(ledger(("shop-1", [span(0, 24)]), cluster={"end": at(30)}), Given(), "shop")
     assert found.end == 5
 
 
 def test_only_a_part_of_its_life_may_be_asked_for() -> None:
-    one = meter(ledger(), Given(), "shop", since=NOON + timedelta(minutes=30))
+    one = measure_cluster_usage(ledger(), Given(), "shop", since=NOON + timedelta(minutes=30))
     assert (one.start, one.end) == (5, 10)
-    assert meter(ledger(), Given(), "shop", since=NOON - timedelta(days=1)).start == 0
-    assert meter(ledger(), Given(), "shop", last_hours=Fraction(1, 2)).start == Fraction(19, 2)
-    assert meter(ledger(), Given(), "shop", since=NOON + timedelta(days=1)).start == 10
+    assert measure_cluster_usage(ledger(), Given(), "shop", since=NOON - timedelta(days=1)).start == 0
+    assert measure_cluster_usage(ledger(), Given(), "shop", last_hours=Fraction(1, 2)).start == Fraction(
+        19, 2
+    )
+    assert measure_cluster_usage(ledger(), Given(), "shop", since=NOON + timedelta(days=1)).start == 10
 
 
 def test_extended_support_is_that_of_the_version_today() -> None:
     old = {"engine_version": "13.20"}
-    assert meter(ledger(cluster=old), Given(), "shop").usage.support == ((0, Support.YEARS_1_2),)
+    assert measure_cluster_usage(ledger(cluster=old), Given(), "shop").usage.support == (
+        (0, Support.YEARS_1_2),
+    )
     refused = {**old, "support": "open-source-rds-extended-support-disabled"}
-    assert meter(ledger(cluster=refused), Given(), "shop").usage.support == ((0, Support.NONE),)
+    assert measure_cluster_usage(ledger(cluster=refused), Given(), "shop").usage.support == (
+        (0, Support.NONE),
+    )
 
 
 def test_a_cluster_that_never_was_is_said_to_be_none() -> None:
     with pytest.raises(UnknownClusterError, match="There is, and was, no cluster store in the region"):
-        meter(ledger(), Given(), "store")
+        measure_cluster_usage(ledger(), Given(), "store")

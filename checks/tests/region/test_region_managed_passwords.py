@@ -103,7 +103,7 @@ def test_it_rotates_when_its_days_are_over() -> None:
         region.rds.modify_db_cluster(DBClusterIdentifier=name, ManageMasterUserPassword=True)
         region.wait_available(name)
         first = login(region, name)
-        client.stop(region.home)
+        client.stop_region(region.home)
         with closing(Store(region.home.state)) as store:
             cluster = store.get("DBCluster", name)
             assert cluster is not None

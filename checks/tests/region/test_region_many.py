@@ -24,14 +24,14 @@ def test_forty_clusters_come_back_after_a_kill_and_each_can_be_used() -> None:
             region.rds.create_db_cluster(DBClusterIdentifier="more", Engine="aurora-postgresql", **login)
 
         def statuses() -> set[str]:
-            return {item["status"] for item in client.status(region.home)["clusters"]}
+            return {item["status"] for item in client.region_status(region.home)["clusters"]}
 
         eventually(lambda: statuses() == {"available"}, "all are available", 300.0)
         process = psutil.Process(region.info.pid)
         process.kill()
         process.wait(30.0)
         region.start()
-        shown = client.status(region.home)["clusters"]
+        shown = client.region_status(region.home)["clusters"]
         assert [item["id"] for item in shown] == names
         assert statuses() == {"available"}
         region.rds.create_db_instance(

@@ -66,7 +66,7 @@ def test_io_is_counted_as_it_is_billed(quick: LocalRegion) -> None:
     endpoint = region.describe(name)["Endpoint"]
 
     def billed(which: str) -> int:
-        (cluster,) = [each for each in client.status(region.home)["clusters"] if each["id"] == name]
+        (cluster,) = [each for each in client.region_status(region.home)["clusters"] if each["id"] == name]
         return int((cluster["volume"] or {}).get(f"billed_{which}", 0))
 
     eventually(lambda: points(region, "VolumeWriteIOPs", "Sum", DBClusterIdentifier=name), "it is counted")
@@ -96,6 +96,6 @@ def test_io_is_counted_as_it_is_billed(quick: LocalRegion) -> None:
         "CloudWatch has what was billed",
     )
 
-    client.stop(region.home)
+    client.stop_region(region.home)
     region.start()
     assert billed("writes") >= total, "a restart of the region loses nothing of it"

@@ -24,7 +24,7 @@ def folder() -> Iterator[Path]:
     folder = short_folder()
     yield folder
     for home in folder.iterdir():
-        client.stop(Home(home))
+        client.stop_region(Home(home))
         shutil.rmtree(Home(home).data, ignore_errors=True)
     shutil.rmtree(folder)
 
@@ -55,7 +55,7 @@ def test_a_region_whose_folder_is_renamed_ends_and_goes_on_in_the_new_place(fold
     assert newer.info.pid != process.pid
     assert newer.rds.describe_db_clusters()["DBClusters"] == []
     assert not Home(folder / "moved").info_file.exists()
-    client.stop(newer.home)
+    client.stop_region(newer.home)
 
     moved, _ = begun(folder / "moved")
     eventually(lambda: not moved.refusal(endpoint), "its server is back")

@@ -12,7 +12,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from aurora_lab.emulator.client.sweeping import sweep
+from aurora_lab.emulator.client.cleanup import clean_up_orphans
 from aurora_lab.emulator.runtime import ownership
 from aurora_lab.grader.fresh_region import fresh_region
 from support import further
@@ -50,7 +50,7 @@ def test_sweep_ends_servers_in_folders_of_dead_owners(
     places = ("aurora-lab-run-a/home/data/clusters/c/volume/seed", "templates/mysql.making-1/data")
     orphans = [fake_mysqld(dead / place) for place in places]
     other = fake_mysqld(living / places[0])
-    sweep()
+    clean_up_orphans()
     assert [server.poll() is None for server in (*orphans, other)] == [False, False, True]
     assert (dead.exists(), living.exists()) == (False, True)
 

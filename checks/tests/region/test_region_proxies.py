@@ -7,7 +7,7 @@ import threading
 import psycopg
 import pytest
 
-from aurora_lab.emulator.client.client import endpoint_addresses
+from aurora_lab.emulator.client.client import endpoint_ip_addresses
 from aurora_lab.emulator.controlplane.proxies.session import pins
 from support import further
 from support.local_databases import available, make
@@ -191,7 +191,7 @@ def test_before_an_rds_instance(region: LocalRegion) -> None:
             TargetRole="READ_ONLY",
         )["DBProxyEndpoint"]["Endpoint"]
         assert "has no reader behind it" in region.refusal(reader)
-        assert {endpoint, targets[0]["Endpoint"]} <= endpoint_addresses(region.home).keys()
+        assert {endpoint, targets[0]["Endpoint"]} <= endpoint_ip_addresses(region.home).keys()
         with region.connect(endpoint) as one, region.connect(endpoint) as other:
             assert server_of(one) == server_of(other)
             region.rds.reboot_db_instance(DBInstanceIdentifier=database)

@@ -14,8 +14,8 @@ import pytest
 
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.pgwire.login import SSL_REQUEST, log_in
-from aurora_lab.emulator.controlplane.pgwire.messages import Channel, RefusedError, fields
-from aurora_lab.emulator.endpoints.addresses import address_of
+from aurora_lab.emulator.controlplane.pgwire.messages import Channel, RefusedError, parse_error_fields
+from aurora_lab.emulator.endpoints.addresses import hash_to_loopback_address
 from support import further
 from support.local_proxies import NETWORK, proxy_before
 from support.local_region import MASTER, PASSWORD, LocalRegion, eventually, local_region, unique
@@ -69,15 +69,15 @@ def test_what_a_client_may_ask_for_at_the_start(region: LocalRegion, proxied: tu
     for version, words in ((b"\0\3\0\0", "A user name is missing"), (b"\0\3\0\2", "only version 3.0")):
         with secured(region, host) as client:
             client.connection.sendall(b"\0\0\0\x09" + version + b"\0")
-            kind, body = client.read()
+            kind, body = client.read_message()
         assert kind == b"E"
-        assert words in fields(body)["M"]
+        assert words in parse_error_fields(body)["M"]
 
 
 def parameters(region: LocalRegion, host: str, **more: Any) -> dict[str, Any]:
     """Of a client that says no name: only the address tells what it means."""
     return {
-        "host": address_of(host),
+        "host": hash_to_loopback_address(host),
         "port": region.info.port,
         "user": MASTER,
         "password": PASSWORD,
@@ -162,7 +162,7 @@ def test_clients_get_in_after_the_region_has_stopped_and_started() -> None:
     with local_region() as region:
         cluster = region.cluster()
         with proxy_before(region, DBClusterIdentifiers=[cluster]) as host:
-            client.stop(region.home)
+            client.stop_region(region.home)
             region.start()
 
             def answers() -> bool:

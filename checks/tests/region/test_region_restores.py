@@ -92,7 +92,7 @@ def volume_bytes(region: LocalRegion, cluster: str) -> int:
     ((written,),) = region.ask(endpoint, "SELECT (pg_current_wal_insert_lsn() - '0/0')::bigint")
 
     def counted() -> dict[str, Any] | None:
-        (found,) = [item for item in client.status(region.home)["clusters"] if item["id"] == cluster]
+        (found,) = [item for item in client.region_status(region.home)["clusters"] if item["id"] == cluster]
         volume: dict[str, Any] = found["volume"]
         return volume if volume["bytes_counted_to"] >= written else None
 

@@ -60,7 +60,9 @@ def test_a_group_without_the_port_times_the_client_out(region: LocalRegion, prox
         region.connect(host, connect_timeout=2)
 
     def problem() -> str:
-        (shown,) = (item for item in client.ask(region.home, "status")["clusters"] if item["id"] == cluster)
+        (shown,) = (
+            item for item in client.call_lab_api(region.home, "status")["clusters"] if item["id"] == cluster
+        )
         return str(shown["instances"][0]["problem"])
 
     assert f"--group-id {group} --protocol tcp --port 5432" in problem()
@@ -108,7 +110,7 @@ def test_groups_are_kept_when_the_region_ends(region: LocalRegion) -> None:
 
     before = shown()
     assert len(before[1]) == 3
-    client.stop(region.home)
+    client.stop_region(region.home)
     region.start()
     assert shown() == before
     region.boto("ec2").delete_security_group(GroupId=group)

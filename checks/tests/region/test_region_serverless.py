@@ -33,7 +33,7 @@ def serverless(region: LocalRegion, tiers: tuple[int, ...], **scaling: float) ->
 def seen(region: LocalRegion, instance: str) -> dict[str, Any]:
     found = [
         item
-        for cluster in client.status(region.home)["clusters"]
+        for cluster in client.region_status(region.home)["clusters"]
         for item in cluster["instances"]
         if item["id"] == instance
     ]
@@ -63,18 +63,18 @@ def told(region: LocalRegion, *instances: str) -> list[tuple[str, str]]:
     """The pause events of instances: which instance, and the number of the event, oldest first."""
     return [
         (event["SourceIdentifier"], event["_lab"]["event_id"][-4:])
-        for event in client.ask(region.home, "events")
+        for event in client.call_lab_api(region.home, "events")
         if event["SourceIdentifier"] in instances and "serverless" in event["EventCategories"]
     ]
 
 
 @contextmanager
 def clock(region: LocalRegion, scale: float) -> Iterator[None]:
-    client.ask(region.home, "scale", {"scale": scale})
+    client.call_lab_api(region.home, "scale", {"scale": scale})
     try:
         yield
     finally:
-        client.ask(region.home, "scale", {"scale": QUICK})
+        client.call_lab_api(region.home, "scale", {"scale": QUICK})
 
 
 def values(region: LocalRegion, metric: str, statistic: str, instance: str) -> list[float]:
@@ -171,7 +171,7 @@ def test_capacity_follows_the_load_and_low_tiers_the_writer(quick: LocalRegion) 
         )
     eventually(lambda: {acus(quick, each) for each in (writer, follower, other)} == {0.5}, "all have shrunk")
 
-    curves = client.ask(quick.home, f"capacity?cluster={name}")["instances"]
+    curves = client.call_lab_api(quick.home, f"capacity?cluster={name}")["instances"]
     highest = {curve["instance"]: max(point["acus"] for point in curve["points"]) for curve in curves}
     assert highest[writer] >= 1.5
     assert highest[follower] >= 1.5
@@ -199,7 +199,7 @@ def test_it_pauses_when_idle_and_a_connection_wakes_it(quick: LocalRegion) -> No
     assert {item["DBInstanceStatus"] for item in quick.instances(name).values()} == {"available"}
     assert seen(quick, writer)["server"] == "paused"
     eventually(lambda: acus(quick, writer) == 0, "it has no capacity")
-    curves = client.ask(quick.home, f"capacity?cluster={name}")["instances"]
+    curves = client.call_lab_api(quick.home, f"capacity?cluster={name}")["instances"]
     [billed] = [curve["acu_seconds"] for curve in curves if curve["instance"] == writer]
     eventually(
         lambda: (

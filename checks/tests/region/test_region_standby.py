@@ -58,7 +58,7 @@ def test_a_commit_waits_for_the_standby_and_not_for_a_replica(region: LocalRegio
     seen_from_inside(region, replica, "SELECT pg_wal_replay_resume()")
     eventually(lambda: region.ask(host(region, replica), "SELECT count(*) FROM kept") == [(1,)], "caught up")
     # A standby that hangs holds commits up, until the region gives it up; then they go on without it.
-    client.ask(region.home, "fault", {"instance": name, "action": "freeze", "standby": True})
+    client.call_lab_api(region.home, "fault", {"instance": name, "action": "freeze", "standby": True})
     began = time.monotonic()
     region.ask(address, "INSERT INTO kept VALUES (2)")
     assert time.monotonic() - began > 1, "the commit has waited"
@@ -148,7 +148,7 @@ def test_a_killed_standby_is_made_again_and_nobody_notices(region: LocalRegion) 
     name = make(region, MultiAZ=True)
     address = host(region, name)
     region.ask(address, "CREATE TABLE kept (n int)")
-    client.ask(region.home, "fault", {"instance": name, "action": "kill", "standby": True})
+    client.call_lab_api(region.home, "fault", {"instance": name, "action": "kill", "standby": True})
     region.ask(address, "INSERT INTO kept VALUES (1)")
     synchronous(region, name)
     assert seen_from_inside(region, name, "SELECT count(*) FROM kept", standby=True) == [[1]]
@@ -191,7 +191,7 @@ def test_it_outlives_the_region(how: str) -> None:
             region.kill()  # In the middle of the failover.
         else:
             available(region, name)
-            client.stop(region.home)
+            client.stop_region(region.home)
         region.start()
         available(region, name)
         address = host(region, name)

@@ -43,7 +43,7 @@ def test_a_home_that_is_a_file() -> None:
     try:
         (folder / "home").write_text("not a folder")
         with pytest.raises(RegionError) as caught:
-            client.start(Home(folder / "home"), "embedded")
+            client.start_region(Home(folder / "home"), "embedded")
         assert "--home" in sentence(caught.value)
     finally:
         shutil.rmtree(folder)
@@ -53,7 +53,7 @@ def test_a_home_that_is_a_file() -> None:
 def test_a_disk_that_is_full() -> None:
     """SQLite and PostgreSQL on a disk with no room, which /dev/full cannot show: a tiny tmpfs can."""
     with small_disk(3) as disk, pytest.raises(RegionError) as caught:
-        client.start(Home(disk / "home"), "embedded")
+        client.start_region(Home(disk / "home"), "embedded")
     assert "space" in sentence(caught.value).lower()
 
 
@@ -70,7 +70,7 @@ def test_a_port_that_is_taken_is_left_to_its_owner(region: LocalRegion) -> None:
 def test_the_http_port_of_before_is_taken_by_somebody_else() -> None:
     with local_region() as region:
         port = region.info.http_port
-        client.stop(region.home)
+        client.stop_region(region.home)
         with socket.socket() as taken:
             taken.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             taken.bind(("127.0.0.1", port))
@@ -82,14 +82,14 @@ def test_the_http_port_of_before_is_taken_by_somebody_else() -> None:
 def test_a_scale_that_is_out_of_range_is_refused(region: LocalRegion) -> None:
     for scale in (0, -1, 1001, "fast", None):
         with pytest.raises(RegionError, match="scale"):
-            client.ask(region.home, "scale", {"scale": scale})
-    assert client.ask(region.home, "scale", {"scale": 10})["scale"] == 10
+            client.call_lab_api(region.home, "scale", {"scale": scale})
+    assert client.call_lab_api(region.home, "scale", {"scale": 10})["scale"] == 10
 
 
 def test_a_lag_that_no_reader_can_have_is_refused(region: LocalRegion) -> None:
     for lag in (-1, 60_001, 1.5, "long", True, None):
         with pytest.raises(RegionError, match="whole number of milliseconds"):
-            client.ask(region.home, "replica-lag", {"milliseconds": lag})
+            client.call_lab_api(region.home, "replica-lag", {"milliseconds": lag})
 
 
 @pytest.mark.ci("long scenes")
@@ -98,12 +98,12 @@ def test_the_lag_of_the_readers_outlives_the_region() -> None:
         name = region.cluster(instances=2)
         reader, shown = region.describe(name)["ReaderEndpoint"], "SHOW recovery_min_apply_delay"
         eventually(lambda: region.ask(reader, shown) == [("20ms",)], "the reader lags as on Aurora")
-        client.ask(region.home, "replica-lag", {"milliseconds": 700})
+        client.call_lab_api(region.home, "replica-lag", {"milliseconds": 700})
         eventually(lambda: region.ask(reader, shown) == [("700ms",)], "the reader takes it up")
-        client.stop(region.home)
+        client.stop_region(region.home)
         region.start()
         region.wait_available(name)
-        assert client.status(region.home)["replica_lag_ms"] == 700
+        assert client.region_status(region.home)["replica_lag_ms"] == 700
         eventually(lambda: region.ask(reader, shown) == [("700ms",)], "it lags again")
 
 
@@ -113,8 +113,8 @@ def test_the_lab_interface_needs_its_token(region: LocalRegion) -> None:
     stranger = type(info)(**{**{name: getattr(info, name) for name in info.__slots__}, "token": "guess"})
     home.info = lambda: stranger  # type: ignore[method-assign]
     with pytest.raises(RegionError, match="token"):
-        client.ask(home, "stop", {})
-    assert client.running(region.home) is not None
+        client.call_lab_api(home, "stop", {})
+    assert client.find_running_region(region.home) is not None
 
 
 def test_who_has_the_fault_key_alone_may_break_things_and_nothing_else(region: LocalRegion) -> None:
@@ -123,15 +123,15 @@ def test_who_has_the_fault_key_alone_may_break_things_and_nothing_else(region: L
     home.info = lambda: guest  # type: ignore[method-assign]
     done = {"kind": "az", "name": "us-west-2c"}
     try:
-        assert client.ask(home, "fault", {**done, "action": "kill"}) == {**done, "action": "kill"}
+        assert client.call_lab_api(home, "fault", {**done, "action": "kill"}) == {**done, "action": "kill"}
     finally:
-        assert client.ask(home, "fault", {**done, "action": "undo"}) == {**done, "action": "undo"}
+        assert client.call_lab_api(home, "fault", {**done, "action": "undo"}) == {**done, "action": "undo"}
     for name in ("stop", "scale", "sql"):
         with pytest.raises(RegionError, match="token"):
-            client.ask(home, name, {})
+            client.call_lab_api(home, name, {})
     home.info = lambda: replace(guest, fault_key="guess")  # type: ignore[method-assign]
     with pytest.raises(RegionError, match="token"):
-        client.ask(home, "fault", {**done, "action": "kill"})
+        client.call_lab_api(home, "fault", {**done, "action": "kill"})
 
 
 @further.clusters
@@ -152,7 +152,7 @@ def test_an_az_fails_and_comes_back_while_clusters_are_being_deleted(region: Loc
     def gone() -> bool:
         """Each call is answered, whatever is left of the clusters by then."""
         for action in ("kill", "undo", "pause", "undo"):
-            client.ask(region.home, "fault", {**asked, "action": action})
+            client.call_lab_api(region.home, "fault", {**asked, "action": action})
         return not rds.describe_db_clusters()["DBClusters"]
 
     eventually(gone, "the clusters are deleted")
@@ -169,9 +169,11 @@ def test_what_keeps_a_server_from_starting_is_shown_where_people_look(region: Lo
         eventually(lambda: region.describe(name)["Status"] == "starting", "it is not shown as available")
         assert region.instances(name)[f"{name}-1"]["DBInstanceStatus"] == "starting"
         cause = f"The server of {name}-1 does not start: required WAL directory .*pg_wal.* does not exist"
-        (event,) = (item for item in client.ask(region.home, "events") if "does not start" in item["Message"])
+        (event,) = (
+            item for item in client.call_lab_api(region.home, "events") if "does not start" in item["Message"]
+        )
         assert re.match(cause, event["Message"])
-        seen = client.look(region.home)
+        seen = client.fetch_live_state(region.home)
         shown = words.text(seen, seen["clusters"], [], "")
         assert re.search(cause, shown)
         assert re.search(cause.replace(" ", r"\s+"), status_text(region.home))
@@ -182,7 +184,7 @@ def test_what_keeps_a_server_from_starting_is_shown_where_people_look(region: Lo
         (data / "elsewhere").rename(data / "pg_wal")
     region.wait_available(name)
     assert region.ask(region.describe(name)["Endpoint"], "SELECT 1") == [(1,)]
-    assert client.ask(region.home, "problems") == {"problems": []}
+    assert client.call_lab_api(region.home, "problems") == {"problems": []}
 
 
 def test_a_dsql_cluster_whose_server_cannot_start_is_not_active(region: LocalRegion) -> None:
@@ -205,7 +207,7 @@ def test_a_dsql_cluster_whose_server_cannot_start_is_not_active(region: LocalReg
 
 def status_text(home: Home) -> str:
     console = Console(file=StringIO(), width=200)
-    show_status(client.status(home), console)
+    show_status(client.region_status(home), console)
     assert isinstance(console.file, StringIO)
     return console.file.getvalue()
 

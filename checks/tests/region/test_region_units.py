@@ -160,7 +160,7 @@ def test_who_seeds_chance_alike_does_not_choose_the_same_port() -> None:
 
 def test_an_address_that_was_taken_meanwhile_is_left_to_its_taker(monkeypatch: pytest.MonkeyPatch) -> None:
     found = iter([("127.0.0.1", 5432), ("127.0.0.2", 5432)])
-    monkeypatch.setattr(region_state, "router_address", lambda _preferred: next(found))
+    monkeypatch.setattr(region_state, "choose_router_address", lambda _preferred: next(found))
     shared = region_state.Front.__new__(region_state.Front)
     shared.published = None
     shared.router = Mock(start=Mock(side_effect=[PortTakenError("somebody was faster"), 5432]))
@@ -229,9 +229,9 @@ def test_a_region_in_trouble_runs_and_says_what_is_wrong(tmp_path: Path) -> None
         threading.Thread(target=server.serve_forever, daemon=True).start()
         info = RegionInfo(os.getpid(), server.server_port, "127.0.0.1", 1, "", "us-west-2", "containers")
         home.write_info(info)
-        assert client.running(home) == info
-        with pytest.raises(client.RegionTroubleError, match="engine is gone"):
-            client.status(home)
+        assert client.find_running_region(home) == info
+        with pytest.raises(client.RegionUnhealthyError, match="engine is gone"):
+            client.region_status(home)
         found = check_region(home)
         assert (found.level, found.advice) == (Level.MISSING, "The container engine is gone.")
         server.shutdown()

@@ -203,7 +203,7 @@ def test_a_region_that_is_killed_during_upgrades_finishes_them() -> None:
 
 def test_an_update_of_the_lab_brings_a_later_minor_version(region: LocalRegion) -> None:
     name = region.cluster(1, EngineVersion="17")
-    client.stop(region.home)
+    client.stop_region(region.home)
     store = Store(region.home.state)
     for kind, document in (("DBCluster", name), ("DBInstance", f"{name}-1")):
         found = store.get(kind, document)

@@ -14,11 +14,11 @@ from support.local_region import LocalRegion, eventually, on_each_runtime
 
 
 def fault(region: LocalRegion, kind: str, name: str, action: str, **more: str) -> None:
-    client.ask(region.home, "fault", {"kind": kind, "name": name, "action": action, **more})
+    client.call_lab_api(region.home, "fault", {"kind": kind, "name": name, "action": action, **more})
 
 
 def volume(region: LocalRegion, cluster: str) -> dict[str, object]:
-    (found,) = [item for item in client.status(region.home)["clusters"] if item["id"] == cluster]
+    (found,) = [item for item in client.region_status(region.home)["clusters"] if item["id"] == cluster]
     shown: dict[str, object] = found["volume"]
     return shown
 

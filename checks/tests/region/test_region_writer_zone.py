@@ -12,12 +12,12 @@ from support.local_region import LocalRegion, eventually
 
 
 def zone(region: LocalRegion, letter: str, action: str) -> None:
-    client.ask(region.home, "fault", {"kind": "az", "name": letter, "action": action})
+    client.call_lab_api(region.home, "fault", {"kind": "az", "name": letter, "action": action})
 
 
 def server(region: LocalRegion, cluster: str, instance: str) -> str:
     """What the server of an instance is."""
-    (found,) = [item for item in client.status(region.home)["clusters"] if item["id"] == cluster]
+    (found,) = [item for item in client.region_status(region.home)["clusters"] if item["id"] == cluster]
     return str(next(item["server"] for item in found["instances"] if item["id"] == instance))
 
 

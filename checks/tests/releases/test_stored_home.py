@@ -10,7 +10,7 @@ import botocore.configloader
 import psycopg
 import pytest
 
-from aurora_lab.emulator.client.launchers import AWS_CLI_PLUGIN, lead_aws_cli
+from aurora_lab.emulator.client.launchers import AWS_CLI_PLUGIN, configure_shell_clients
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY
 from aurora_lab.emulator.runtime.binaries import BIN_VARIABLE
 from aurora_lab.emulator.runtime.versions import ensure_binaries
@@ -84,7 +84,7 @@ def test_a_cluster_gets_the_functions_that_came_later(region: LocalRegion) -> No
 
 
 def test_aws_clients_read_the_settings_that_it_has_left(region: LocalRegion) -> None:
-    lead_aws_cli(region.home, region.info, {})
+    configure_shell_clients(region.home, region.info, {})
     settings = botocore.configloader.load_config(region.home.environment(region.info)["AWS_CONFIG_FILE"])
     assert settings["plugins"] == {"aurora_lab": AWS_CLI_PLUGIN}
     assert settings["profiles"]["default"]["aws_access_key_id"] == DUMMY_KEY

@@ -13,7 +13,7 @@ import pymysql
 import pytest
 
 from aurora_lab.course.progress import KNOWN, PASSED, SLIPPED, Progress
-from aurora_lab.emulator.client.client import endpoint_addresses
+from aurora_lab.emulator.client.client import endpoint_ip_addresses
 from support.local_region import LocalRegion, eventually, unique
 from support.mysql_cluster import mysql_runtime
 from support.released import home_marks, opened, releases_with
@@ -42,7 +42,7 @@ def ask(region: LocalRegion, name: str, statement: str, endpoint: str = "Endpoin
     with (
         suppress(pymysql.OperationalError),
         pymysql.connect(
-            host=endpoint_addresses(region.home)[shown[endpoint]],
+            host=endpoint_ip_addresses(region.home)[shown[endpoint]],
             port=shown["Port"],
             user="teacher",
             password="correct-horse-9",

@@ -14,7 +14,7 @@ import pytest
 
 from aurora_lab.course.surroundings import IN_USE, enter_region
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.client.client import Age
+from aurora_lab.emulator.client.client import ReleaseAge
 from aurora_lab.emulator.controlplane import release
 from aurora_lab.emulator.controlplane.store import Store
 from support.local_region import LocalRegion, eventually, local_region
@@ -46,24 +46,24 @@ def test_a_region_of_an_earlier_release_is_replaced(
         enter_region(region.home, {})
         assert IN_USE in capsys.readouterr().err
         assert region.info == before
-    eventually(lambda: client.find(region.home).connections == 0, "the client has left")  # type: ignore[union-attr]
+    eventually(lambda: client.inspect_running_region(region.home).connections == 0, "the client has left")  # type: ignore[union-attr]
     environment: dict[str, str] = {}
     after = enter_region(region.home, environment)
     assert "aurora-lab has been updated" in capsys.readouterr().err
     assert after.pid != before.pid
     assert (after.url, after.runtime) == (before.url, before.runtime)
     assert environment["AWS_ENDPOINT_URL"] == after.url
-    assert client.status(region.home)["scale"] == 25.0
+    assert client.region_status(region.home)["scale"] == 25.0
     region.wait_available(cluster["DBClusterIdentifier"])
     assert region.ask(cluster["Endpoint"], "SELECT i FROM item") == [(7,)]
-    assert client.status(region.home)["releases"] == ["0000000000", release.code()]
+    assert client.region_status(region.home)["releases"] == ["0000000000", release.code()]
 
 
 def test_many_who_find_it_replace_it_once(region: LocalRegion) -> None:
     had_run(region, "0000000000")
     before = region.info.pid
     with ThreadPoolExecutor(3) as pool:
-        found = set(pool.map(lambda _: client.replace(region.home), range(3)))
+        found = set(pool.map(lambda _: client.upgrade_region(region.home), range(3)))
     assert len(found) == 1
     assert before not in {info.pid for info in found}
 
@@ -72,11 +72,11 @@ def test_two_releases_do_not_end_each_other_s_region_in_turns(
     region: LocalRegion, capsys: pytest.CaptureFixture[str]
 ) -> None:
     had_run(region, release.code(), "ffffffffff")
-    found = client.find(region.home)
+    found = client.inspect_running_region(region.home)
     assert found is not None
-    assert found.age is Age.LATER
+    assert found.age is ReleaseAge.LATER
     assert enter_region(region.home, {}) == found.info
-    assert client.replace(region.home) == found.info
+    assert client.upgrade_region(region.home) == found.info
     assert capsys.readouterr().err == ""
 
 

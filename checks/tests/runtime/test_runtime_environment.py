@@ -7,7 +7,7 @@ from pathlib import Path
 import psycopg.pq
 from botocore.configprovider import BOTOCORE_DEFAUT_SESSION_VARIABLES
 
-from aurora_lab.emulator.client.environment import NO_REGION, STAY
+from aurora_lab.emulator.client.environment import AWS_ISOLATION_SETTINGS, UNREACHABLE_REGION
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.runtime import environment
 from aurora_lab.emulator.runtime.environment import (
@@ -35,7 +35,11 @@ def test_every_variable_of_libpq_and_botocore_is_decided() -> None:
     names = {option.envvar.decode() for option in psycopg.pq.Conninfo.get_defaults() if option.envvar}
     for _, variables, _, _ in BOTOCORE_DEFAUT_SESSION_VARIABLES.values():
         names |= {variables} if isinstance(variables, str) else set(variables or ())
-    replaced = {*Home(Path("/home")).environment(NO_REGION), *STAY, *notebook_variables({})}
+    replaced = {
+        *Home(Path("/home")).environment(UNREACHABLE_REGION),
+        *AWS_ISOLATION_SETTINGS,
+        *notebook_variables({}),
+    }
     inherited = {name for name in names - replaced if not is_variable_dropped(name, Audience.NOTEBOOK)}
     assert {name for name in inherited if not OF_FEATURES_THAT_ARE_OFF.fullmatch(name)} <= set(HARMLESS)
 

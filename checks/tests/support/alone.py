@@ -18,8 +18,8 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from aurora_lab.emulator.client.environment import enter
-from aurora_lab.emulator.client.launchers import lead_aws_cli
+from aurora_lab.emulator.client.environment import activation_change
+from aurora_lab.emulator.client.launchers import configure_shell_clients
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from aurora_lab.emulator.runtime.binaries import client_bin_folder
 
@@ -92,9 +92,9 @@ def main(folder: Path, version: str) -> None:
         port = int(region.stdout.readline())
         home, info = Home(folder), RegionInfo(0, port, "127.0.0.1", 5499, "", "us-west-2", "embedded")
         plain = {"PATH": os.environ["PATH"], "HOME": str(folder), "LANG": "C.UTF-8", "AWS_PROFILE": "work"}
-        shell = enter(home, info, client_bin_folder(), plain).apply(plain)
+        shell = activation_change(home, info, client_bin_folder(), plain).apply(plain)
         shell |= {"PYTHONPATH": str(folder), "AWS_MAX_ATTEMPTS": "1"}
-        lead_aws_cli(home, info, plain)
+        configure_shell_clients(home, info, plain)
         if version == "1":
             (home.programs / "aws").unlink(missing_ok=True)
 

@@ -64,7 +64,7 @@ def opened_lab(lesson: str = "05", progress: str = "") -> Iterator[str]:
         process.send_signal(signal.SIGTERM)
         process.wait(30)
         home = Home(folder / "home")
-        client.stop(home)
+        client.stop_region(home)
         shutil.rmtree(home.data, ignore_errors=True)
         shutil.rmtree(folder, ignore_errors=True)
 

@@ -7,7 +7,7 @@ import ssl
 from collections.abc import Iterator
 from functools import cache
 
-from aurora_lab.emulator.endpoints.opening import CANCEL_CODE, GSSENC_CODE, SSL_CODE
+from aurora_lab.emulator.endpoints.handshake import CANCEL_REQUEST_CODE, GSSENC_REQUEST_CODE, SSL_REQUEST_CODE
 
 HOST = "shop.cluster-c7tj4example.us-west-2.rds.amazonaws.com"
 
@@ -16,9 +16,9 @@ def packet(code: int, body: bytes = b"") -> bytes:
     return (8 + len(body)).to_bytes(4, "big") + code.to_bytes(4, "big") + body
 
 
-SSL_REQUEST = packet(SSL_CODE)
-GSSENC_REQUEST = packet(GSSENC_CODE)
-CANCEL = packet(CANCEL_CODE, bytes(range(8)))
+SSL_REQUEST = packet(SSL_REQUEST_CODE)
+GSSENC_REQUEST = packet(GSSENC_REQUEST_CODE)
+CANCEL = packet(CANCEL_REQUEST_CODE, bytes(range(8)))
 STARTUP = packet(3 << 16, b"user\0teacher\0database\0postgres\0options\0\0\0")
 
 

@@ -155,4 +155,4 @@ def _hub(folder: Path, config: Path) -> Iterator[Hub]:
             process.kill()
             process.wait()
         for home in folder.glob("learners/*/region"):
-            client.stop(Home(home))
+            client.stop_region(Home(home))

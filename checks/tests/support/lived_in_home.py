@@ -81,7 +81,7 @@ def lived_in_home() -> Iterator[LivedInHome]:
             yield home
         finally:
             server.shutdown()
-            client.stop(home.region)
+            client.stop_region(home.region)
             shutil.rmtree(folder)
 
 

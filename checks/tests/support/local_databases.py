@@ -52,7 +52,7 @@ def available(region: LocalRegion, name: str) -> None:
 
 
 def status(region: LocalRegion, name: str) -> dict[str, Any]:
-    return next(item for item in client.status(region.home)["databases"] if item["id"] == name)
+    return next(item for item in client.region_status(region.home)["databases"] if item["id"] == name)
 
 
 def synchronous(region: LocalRegion, name: str) -> None:
@@ -64,7 +64,7 @@ def synchronous(region: LocalRegion, name: str) -> None:
 
 def seen_from_inside(region: LocalRegion, name: str, sql: str, standby: bool = False) -> list[list[Any]]:
     """What a statement answers to the administrator, on a server that a client may not reach."""
-    rows: list[list[Any]] = client.ask(
+    rows: list[list[Any]] = client.call_lab_api(
         region.home, "sql", {"instance": name, "sql": sql, "standby": standby}
     )["rows"]
     return rows
@@ -81,11 +81,11 @@ def reads(region: LocalRegion, address: str) -> list[tuple[Any, ...]]:
 @contextmanager
 def out(region: LocalRegion, zone: str, action: str = "kill") -> Iterator[None]:
     """While an AZ is out."""
-    client.ask(region.home, "fault", {"kind": "az", "name": zone, "action": action})
+    client.call_lab_api(region.home, "fault", {"kind": "az", "name": zone, "action": action})
     try:
         yield
     finally:
-        client.ask(region.home, "fault", {"kind": "az", "name": zone, "action": "undo"})
+        client.call_lab_api(region.home, "fault", {"kind": "az", "name": zone, "action": "undo"})
 
 
 def writes(region: LocalRegion, address: str) -> bool:

@@ -18,6 +18,6 @@ def experiment(region: LocalRegion, patch: pytest.MonkeyPatch, scale: float) -> 
         patch.setenv(name, value)
 
     def fault(kind: str, name: str, action: str | None = None, cluster: str | None = None) -> object:
-        return client.ask(region.home, "fault", asked(kind, name, action, cluster))
+        return client.call_lab_api(region.home, "fault", asked(kind, name, action, cluster))
 
     return ExperimentCluster(unique("toll"), region.info.region, lambda: 5 / scale, fault)

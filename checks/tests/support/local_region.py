@@ -53,7 +53,7 @@ class LocalRegion:
         self.scale = scale
 
     def start(self) -> RegionInfo:
-        return client.start(self.home, self.runtime, self.scale, templates=self.templates)
+        return client.start_region(self.home, self.runtime, self.scale, templates=self.templates)
 
     @property
     def info(self) -> RegionInfo:
@@ -138,7 +138,7 @@ class LocalRegion:
     def story(self) -> str:
         """What there is to say about a region that has disappointed a test."""
         try:
-            state = json.dumps(client.status(self.home), indent=1)
+            state = json.dumps(client.region_status(self.home), indent=1)
         except client.RegionError as error:
             state = str(error)
         try:
@@ -159,7 +159,7 @@ class LocalRegion:
             return f"(no stacks: {error})"
 
     def fault(self, instance: str, action: str) -> None:
-        client.ask(self.home, "fault", {"instance": instance, "action": action})
+        client.call_lab_api(self.home, "fault", {"instance": instance, "action": action})
 
     def parameter_group(self, major: int = 17, **values: str) -> str:
         """A cluster parameter group with these values; `__` stands for a dot."""
@@ -305,7 +305,7 @@ def local_region(runtime: str = "embedded", scale: float = 10.0) -> Iterator[Loc
         raise
     finally:
         try:
-            client.stop(region.home)
+            client.stop_region(region.home)
         except client.RegionError:
             _kill(region)
             raise

@@ -68,7 +68,7 @@ class MutantArena(Arena):
         self._mutant = mutant
 
     def start(self) -> None:
-        if client.running(self.home) is not None:
+        if client.find_running_region(self.home) is not None:
             return
         command = [sys.executable, __file__, self._mutant, "--home", str(self.home.folder)]
         plain = {name: value for name, value in os.environ.items() if not name.startswith(("PG", "AWS_"))}

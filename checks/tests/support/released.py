@@ -67,5 +67,5 @@ def opened(release: str) -> Iterator[LocalRegion]:
         region.start()
         yield region
     finally:
-        client.stop(region.home)
+        client.stop_region(region.home)
         shutil.rmtree(folder)

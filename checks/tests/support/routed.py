@@ -14,7 +14,7 @@ import psycopg
 import pytest
 
 from aurora_lab.emulator.endpoints import names
-from aurora_lab.emulator.endpoints.certificates import Authority
+from aurora_lab.emulator.endpoints.certificates import CertificateAuthority
 from aurora_lab.emulator.endpoints.dns import Record, Resolver, Target, Zone
 from aurora_lab.emulator.endpoints.router import Router
 from aurora_lab.emulator.runtime.base import Runtime
@@ -42,7 +42,7 @@ class Servers:
 
 
 @contextmanager
-def servers(runtime: Runtime, authority: Authority) -> Iterator[Servers]:
+def servers(runtime: Runtime, authority: CertificateAuthority) -> Iterator[Servers]:
     """A writer, `one`, and its reader, `two`."""
     with make_ground(runtime, authority=authority) as ground, ground.cluster() as cluster:
         cluster.start(readers=1)
@@ -61,11 +61,11 @@ def free_port() -> int:
         return port
 
 
-def connect(host: str, port: int, authority: Authority, **options: Any) -> psycopg.Connection[Any]:
+def connect(host: str, port: int, authority: CertificateAuthority, **options: Any) -> psycopg.Connection[Any]:
     return psycopg.connect(**parameters(host, port, authority, **options))
 
 
-def parameters(host: str, port: int, authority: Authority, **options: Any) -> dict[str, Any]:
+def parameters(host: str, port: int, authority: CertificateAuthority, **options: Any) -> dict[str, Any]:
     """Connection parameters as the region's environment gives them."""
     return {
         "host": host,
@@ -86,7 +86,7 @@ def parameters(host: str, port: int, authority: Authority, **options: Any) -> di
 class Routed:
     """A router, and what it answers from. `ttl` may be set."""
 
-    authority: Authority
+    authority: CertificateAuthority
     zone: Zone
     resolver: Resolver
     router: Router
@@ -96,7 +96,7 @@ class Routed:
 
     def set(self, name: str, *targets: Target, fallback: str = "") -> None:
         self.records[name] = Record(name, targets, fallback)
-        self.zone.replace(self.records)
+        self.zone.replace_records(self.records)
 
     def connect(self, host: str, **options: Any) -> psycopg.Connection[Any]:
         return connect(host, self.port, self.authority, **options)
@@ -145,7 +145,7 @@ class Routed:
 
 
 @contextmanager
-def routed(authority: Authority, targets: tuple[Target, ...], **options: Any) -> Iterator[Routed]:
+def routed(authority: CertificateAuthority, targets: tuple[Target, ...], **options: Any) -> Iterator[Routed]:
     """A router before `targets`: `one` is the writer, `two` the reader; the custom endpoint has both."""
     zone = Zone()
     made: Routed
@@ -155,7 +155,7 @@ def routed(authority: Authority, targets: tuple[Target, ...], **options: Any) ->
         lambda: [(target.host, target.port) for record in made.records.values() for target in record.targets],
         authority.certificate,
         authority.key,
-        context_for=authority.context_for,
+        context_for=authority.tls_context,
         **options,
     )
     made = Routed(authority, zone, resolver, router, 0)

@@ -19,7 +19,7 @@ from aurora_lab.emulator.dataplane.postgresql_plane import PostgreSqlPlane
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 from aurora_lab.emulator.dataplane.types import InstanceSpec, MasterUser, RestoreSource, TopologyRow
-from aurora_lab.emulator.endpoints.certificates import Authority
+from aurora_lab.emulator.endpoints.certificates import CertificateAuthority
 from aurora_lab.emulator.runtime.base import Runtime
 from aurora_lab.emulator.runtime.ports import find_free_port
 from support.server_place import server_place
@@ -214,13 +214,13 @@ def make_ground(
     runtime: Runtime,
     template: Callable[[Path], PostgreSqlTemplate] | None = None,
     kind: type[SmallCluster] = SmallCluster,
-    authority: Authority | None = None,
+    authority: CertificateAuthority | None = None,
 ) -> Iterator[Ground]:
     """A folder, a template and a certificate, which is a new authority's unless one is given."""
     with server_place() as folder:
         if authority is None:
-            authority = Authority(folder, "c7tj4example", "us-west-2")
-            authority.ensure()
+            authority = CertificateAuthority(folder, "c7tj4example", "us-west-2")
+            authority.ensure_certificates()
         made = template(folder / "template") if template else PostgreSqlTemplate(runtime, folder / "template")
         try:
             yield Ground(runtime, folder, made, (authority.certificate, authority.key), kind)

@@ -21,8 +21,9 @@ from botocore import xform_name
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
+from aurora_lab.emulator.controlplane.api.application import ApiApplication
 from aurora_lab.emulator.controlplane.api.models import service_model
-from aurora_lab.emulator.controlplane.api.server import Application, HttpServer, serve
+from aurora_lab.emulator.controlplane.api.server import HttpServer, start_http_server
 from aurora_lab.emulator.controlplane.moto.mount import make_app
 from support.fuzzing import authorization
 from support.shapes import full_value
@@ -51,7 +52,7 @@ class StubProvider:
 
 @contextmanager
 def serving(providers: Mapping[str, object], **options: Any) -> Iterator[HttpServer]:
-    server = serve(make_app(providers, **options))
+    server = start_http_server(make_app(providers, **options))
     try:
         yield server
     finally:
@@ -77,7 +78,7 @@ def boto(server: HttpServer, service: str, region: str = "us-west-2", **config: 
 
 
 def call(
-    app: Application,
+    app: ApiApplication,
     body: str | bytes = "",
     *,
     method: str = "POST",
@@ -129,7 +130,7 @@ def client_error(call: Callable[..., Any], **asked: Any) -> tuple[str, str]:
     return error["Code"], error["Message"]
 
 
-def rds(app: Application, action: str, fields: str = "", **headers: str) -> tuple[int, str, str]:
+def rds(app: ApiApplication, action: str, fields: str = "", **headers: str) -> tuple[int, str, str]:
     return error_of(call(app, f"Action={action}&Version=2014-10-31&{fields}", **headers))
 
 
@@ -150,7 +151,7 @@ def post(port: int, body: str, agent: str = "test", timeout: float = 30.0) -> tu
 
 
 if __name__ == "__main__":
-    stub = serve(make_app({service: StubProvider(service) for service in OWN_SERVICES}))
+    stub = start_http_server(make_app({service: StubProvider(service) for service in OWN_SERVICES}))
     print(stub.port, flush=True)
     sys.stdin.read()  # until whoever started it closes the pipe, or ends
     stub.close()

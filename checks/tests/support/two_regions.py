@@ -82,7 +82,7 @@ class TwoRegions:
         )
 
     def fault(self, kind: str, region: str, action: str) -> None:
-        client.ask(self.lab.home, "fault", {"kind": kind, "name": region, "action": action})
+        client.call_lab_api(self.lab.home, "fault", {"kind": kind, "name": region, "action": action})
 
     def paid(self, region: str) -> set[int]:
         """What a reader of a Region shows."""

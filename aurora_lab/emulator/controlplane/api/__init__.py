@@ -1,1 +1,1 @@
-"""The HTTP front end: AWS protocols, parsed, validated and serialized by the service models."""
+"""The HTTP front end. It parses, validates and serializes AWS requests according to botocore's service models."""

@@ -1,4 +1,4 @@
-"""Errors of the AWS API: providers raise them, and every protocol can write them."""
+"""Errors of the AWS API. Providers raise them, and every codec can serialize them."""
 
 from __future__ import annotations
 
@@ -7,14 +7,14 @@ from typing import Any
 
 from aurora_lab.emulator.runtime.disk import is_disk_full_error
 
-LONGEST_MESSAGE = 1000
+MAX_MESSAGE_LENGTH = 1000
 
 
 class AwsError(Exception):
-    """An error that an AWS client can read.
+    """An error to return to an AWS client.
 
-    boto3 chooses its exception class by `code`. `status` is the HTTP status, `sender` says whether the caller
-    (and not the service) is at fault, `fields` are further members that the model gives the error.
+    boto3 chooses its exception class by `code`. `status` is the HTTP status. `sender` says whether the caller is at
+    fault rather than the service. `fields` holds further members that the model defines for the error.
     """
 
     def __init__(
@@ -26,9 +26,9 @@ class AwsError(Exception):
         sender: bool = True,
         fields: Mapping[str, Any] | None = None,
     ) -> None:
-        if len(message) > LONGEST_MESSAGE:
+        if len(message) > MAX_MESSAGE_LENGTH:
             # Messages quote the client's values, which may be a megabyte long.
-            message = f"{message[:LONGEST_MESSAGE]}…"
+            message = f"{message[:MAX_MESSAGE_LENGTH]}…"
         super().__init__(f"{code}: {message}")
         self.code = code
         self.message = message
@@ -38,49 +38,50 @@ class AwsError(Exception):
 
 
 def aws_error(name: str, message: str, service: str = "rds", **fields: Any) -> AwsError:
-    """An error from the model of `service`, by its shape's name or its code, ready to be raised.
+    """Build an error from the model of `service`, given its shape's name or its code.
 
-    `aws_error("DBInstanceNotFoundFault", "...")` is sent as `DBInstanceNotFound` with HTTP 404: both come
-    from the model. Raises KeyError for an error that the service does not have.
+    The model supplies the code and the status, so `aws_error("DBInstanceNotFoundFault", "...")` is sent as
+    `DBInstanceNotFound` with HTTP 404. Raise KeyError if the service has no such error.
     """
-    from aurora_lab.emulator.controlplane.api import models  # noqa: PLC0415 - botocore takes its time, and commands want words only
+    from aurora_lab.emulator.controlplane.api import models  # noqa: PLC0415 - botocore is slow to import, and the CLI doesn't need it
 
     shape = models.error_shapes(service)[name]
-    known = shape.metadata.get("error", {})
-    broken = bool(shape.metadata.get("fault"))
-    status = int(known.get("httpStatusCode", 500 if broken else 400))
-    sender = bool(known.get("senderFault", not broken))
+    traits = shape.metadata.get("error", {})
+    is_server_fault = bool(shape.metadata.get("fault"))
+    status = int(traits.get("httpStatusCode", 500 if is_server_fault else 400))
+    sender = bool(traits.get("senderFault", not is_server_fault))
     return AwsError(models.error_code(shape), message, status, sender=sender, fields=fields)
 
 
-def bad_value(message: str) -> AwsError:
-    """The error for a value that RDS does not accept: `InvalidParameterValue`, HTTP 400."""
+def invalid_parameter_value(message: str) -> AwsError:
+    """Return the error for a value that RDS does not accept (HTTP 400)."""
     return AwsError("InvalidParameterValue", message)
 
 
-def bad_combination(message: str) -> AwsError:
-    """The error for values that do not go together: `InvalidParameterCombination`, HTTP 400."""
+def invalid_parameter_combination(message: str) -> AwsError:
+    """Return the error for values that conflict with each other (HTTP 400)."""
     return AwsError("InvalidParameterCombination", message)
 
 
-def not_implemented(subject: str) -> AwsError:
-    """The error for a feature that AWS has and the local region lacks. HTTP 501: no SDK retries it."""
+def not_implemented_error(subject: str) -> AwsError:
+    """Return the error for an AWS feature that the emulator lacks. It is HTTP 501, which no SDK retries."""
     return AwsError(
         "NotImplemented", f"{subject} is not implemented by this local Aurora region.", 501, sender=False
     )
 
 
-def no_answer(region: str) -> AwsError:
-    """The error while a whole Region is down. On AWS a client waits until it gives up; here it gets HTTP 501
-    at once, which no SDK retries.
+def region_down_error(region: str) -> AwsError:
+    """Return the error for a Region that is down.
+
+    On AWS, a client waits until it times out. Here it gets HTTP 501 at once, which no SDK retries.
     """
     return AwsError(
         "ServiceUnavailable", f"The Region {region} is down and does not answer.", 501, sender=False
     )
 
 
-def disk_full(subject: str) -> AwsError:
-    """The error for a full disk. HTTP 507: no SDK retries it, which would not free any space."""
+def disk_full_error(subject: str) -> AwsError:
+    """Return the error for a full disk. It is HTTP 507, which no SDK retries, since retrying frees no space."""
     return AwsError(
         "DiskFull",
         f"The local Aurora region could not carry out {subject}, because the disk of this machine is full. Free some "
@@ -90,10 +91,10 @@ def disk_full(subject: str) -> AwsError:
     )
 
 
-def internal_failure(subject: str, error: BaseException | None = None) -> AwsError:
-    """The error for a failure of the region itself; the cause is in its log, unless the disk is full."""
+def internal_failure_error(subject: str, error: BaseException | None = None) -> AwsError:
+    """Return the error for an unexpected exception, or `disk_full_error` if a full disk caused it."""
     if is_disk_full_error(error):
-        return disk_full(subject)
+        return disk_full_error(subject)
     return AwsError(
         "InternalFailure",
         f"The local Aurora region failed while it answered {subject}. Its log says why.",

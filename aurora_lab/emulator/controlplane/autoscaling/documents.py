@@ -8,7 +8,7 @@ import uuid
 from collections.abc import Iterable, Mapping
 from typing import Any, Final, TypedDict
 
-from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error, not_implemented
+from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error, not_implemented_error
 from aurora_lab.emulator.controlplane.clusters.documents import members
 from aurora_lab.emulator.controlplane.metadata.tags import as_dict, tags_of
 from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, Cluster, Instance
@@ -260,7 +260,7 @@ def no_target(resource: str) -> AwsError:
 def check_namespace(namespace: str) -> None:
     """Raises NotImplemented for anything but Aurora's readers."""
     if namespace != NAMESPACE:
-        raise not_implemented(f"The service namespace {namespace} of Application Auto Scaling")
+        raise not_implemented_error(f"The service namespace {namespace} of Application Auto Scaling")
 
 
 def checked_resource(namespace: str, resource: str, dimension: str) -> str:
@@ -318,7 +318,7 @@ def checked_configuration(
     if kind == "PredictiveScaling":
         raise invalid("PredictiveScaling is not supported for the service namespace rds.")
     if kind == "StepScaling" or step:
-        raise not_implemented("Step scaling")
+        raise not_implemented_error("Step scaling")
     if predictive:
         raise invalid("PredictiveScalingPolicyConfiguration needs the policy type PredictiveScaling.")
     if configuration is None:
@@ -374,14 +374,14 @@ def _check_metric(resource: str, configuration: Mapping[str, Any]) -> None:
 
 def _check_custom(resource: str, custom: Document) -> None:
     if custom.get("Metrics") is not None:
-        raise not_implemented("Metric math in a scaling policy")
+        raise not_implemented_error("Metric math in a scaling policy")
     missing = [name for name in ("MetricName", "Namespace", "Statistic") if not custom.get(name)]
     if missing:
         raise invalid(f"CustomizedMetricSpecification needs {', '.join(missing)}.")
     wanted = {"DBClusterIdentifier": cluster_name(resource), "Role": "READER"}
     dimensions = {item["Name"]: item["Value"] for item in custom.get("Dimensions") or []}
     if custom["Namespace"] != RDS_METRICS or dimensions != wanted:
-        raise not_implemented(
+        raise not_implemented_error(
             f"A customized metric other than one of {RDS_METRICS} with the dimensions "
             f"DBClusterIdentifier={wanted['DBClusterIdentifier']} and Role=READER"
         )

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.dispatch import RequestRules
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
+from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
 from aurora_lab.emulator.controlplane.blue_green.documents import arn_of, get_deployment, new_deployment, show
 from aurora_lab.emulator.controlplane.blue_green.keeper import BlueGreen, wrong_state
 from aurora_lab.emulator.controlplane.clusters import upgrades
@@ -17,9 +17,9 @@ from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Clust
 from aurora_lab.emulator.controlplane.resources.shapes import Tag
 from aurora_lab.emulator.controlplane.state.common import (
     Filters,
-    bad_combination,
-    bad_value,
     filtered,
+    invalid_parameter_combination,
+    invalid_parameter_value,
     parse_arn,
 )
 from aurora_lab.emulator.controlplane.state.deployments import BLUE_GREEN
@@ -45,7 +45,7 @@ class BlueGreenActions(Actions):
     ) -> dict[str, Any]:
         """Start a deployment. Raises SourceClusterNotSupportedFault, and the errors of an upgrade."""
         region = self.region
-        CREATE_DEPLOYMENT.check(more)
+        CREATE_DEPLOYMENT.reject_unsupported(more)
         cluster = self._blue_cluster(Source)
         asked = {
             "EngineVersion": TargetEngineVersion,
@@ -92,7 +92,7 @@ class BlueGreenActions(Actions):
     ) -> dict[str, Any]:
         """Switch over to the green cluster. Raises InvalidBlueGreenDeploymentStateFault."""
         if SwitchoverTimeout not in TIMEOUTS:
-            raise bad_value(
+            raise invalid_parameter_value(
                 f"SwitchoverTimeout must be from {TIMEOUTS.start} to {TIMEOUTS.stop - 1} seconds."
             )
         deployment = self.region.part(BlueGreen).begin_switchover(
@@ -111,7 +111,7 @@ class BlueGreenActions(Actions):
             if status in ("SWITCHOVER_IN_PROGRESS", "DELETING"):
                 raise wrong_state(deployment)
             if DeleteTarget and status == "SWITCHOVER_COMPLETED":
-                raise bad_combination(
+                raise invalid_parameter_combination(
                     "You can't specify --delete-target if the blue/green deployment status is SWITCHOVER_COMPLETED."
                 )
             deployment.update({"Status": "DELETING", "DeleteTime": region.now()})
@@ -172,7 +172,7 @@ PRODUCT = "Aurora"
 OF_RDS = "it is for RDS DB instances, and the source is an Aurora cluster"
 CREATE_DEPLOYMENT = RequestRules(
     "CreateBlueGreenDeployment",
-    done="""BlueGreenDeploymentName Source Tags TargetDBClusterParameterGroupName TargetDBParameterGroupName
+    applied="""BlueGreenDeploymentName Source Tags TargetDBClusterParameterGroupName TargetDBParameterGroupName
         TargetEngineVersion""",
     refused={
         **dict.fromkeys(

@@ -302,7 +302,9 @@ def listen(region: RegionState, port: int) -> None:
     if port == region.default_port or port in region.router.ports():
         return
     if not is_port_free(host, port):
-        raise rules.bad_value(f"Port {port} is in use on this machine ({host}): choose another one.")
+        raise rules.invalid_parameter_value(
+            f"Port {port} is in use on this machine ({host}): choose another one."
+        )
     region.router.listen(port)
 
 
@@ -389,7 +391,7 @@ def _set_monitoring(region: RegionState, cluster: Cluster, asked: dict[str, Any]
     """Raises InvalidParameterCombination if the instances differ (UG `USER_Monitoring.OS.Enabling`)."""
     intervals = {item["MonitoringInterval"] for item in members(region, cluster)}
     if asked.get("MonitoringInterval") and not cluster.get("MonitoringInterval") and len(intervals) > 1:
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             "You can't manage Enhanced Monitoring for the DB Cluster while its DB Instances have different "
             "monitoring intervals: give them the same one first."
         )

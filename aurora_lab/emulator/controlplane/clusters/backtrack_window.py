@@ -11,7 +11,10 @@ from typing import Any, Final
 
 from aurora_lab.emulator.controlplane.resources.documents import Cluster
 from aurora_lab.emulator.controlplane.state.clock import timestamp
-from aurora_lab.emulator.controlplane.state.common import bad_combination, bad_value
+from aurora_lab.emulator.controlplane.state.common import (
+    invalid_parameter_combination,
+    invalid_parameter_value,
+)
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 
 LONGEST_SECONDS: Final = 259_200
@@ -22,7 +25,7 @@ _SHOWN_SECONDS: Final = 0.001
 def check_window(seconds: int | None) -> None:
     """Raises InvalidParameterValue."""
     if seconds is not None and not 0 <= seconds <= LONGEST_SECONDS:
-        raise bad_value(
+        raise invalid_parameter_value(
             f"The specified value ({seconds}) is not a valid Backtrack Window. "
             f"Allowed values are within the range of 0 to {LONGEST_SECONDS}"
         )
@@ -32,12 +35,12 @@ def change_window(cluster: Cluster, seconds: int | None) -> None:
     """Change the window as ModifyDBCluster asks. Raises InvalidParameterValue, InvalidParameterCombination."""
     check_window(seconds)
     if seconds and "BacktrackWindow" not in cluster:
-        raise bad_combination(
+        raise invalid_parameter_combination(
             f"Backtrack is not enabled for the DB cluster {cluster['DBClusterIdentifier']}. It can only be enabled "
             "when a cluster is created, restored or cloned."
         )
     if seconds and not cluster["BacktrackWindow"]:
-        raise bad_combination(
+        raise invalid_parameter_combination(
             f"Backtrack was turned off for the DB cluster {cluster['DBClusterIdentifier']}, and can't be enabled "
             "again. Restore a snapshot of it with a BacktrackWindow."
         )

@@ -7,8 +7,8 @@ from functools import partial
 from typing import Any, Final
 from uuid import uuid4
 
-from aurora_lab.emulator.controlplane.api.dispatch import RequestRules
 from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
 from aurora_lab.emulator.controlplane.clusters.documents import get_cluster, require_available, show_cluster
 from aurora_lab.emulator.controlplane.clusters.worker import ClusterWorker, start_instance
 from aurora_lab.emulator.controlplane.controllers.worker import as_booted, end_step
@@ -30,10 +30,10 @@ from aurora_lab.emulator.runtime.base import ServerStartError
 BACKTRACK: Final = Kind[Document]("DBClusterBacktrack")
 BACKTRACK_CLUSTER = RequestRules(
     "BacktrackDBCluster",
-    done="DBClusterIdentifier BacktrackTo Force UseEarliestTimeOnPointInTimeUnavailable",
+    applied="DBClusterIdentifier BacktrackTo Force UseEarliestTimeOnPointInTimeUnavailable",
 )
 DESCRIBE_BACKTRACKS = RequestRules(
-    "DescribeDBClusterBacktracks", done="DBClusterIdentifier BacktrackIdentifier Filters Marker MaxRecords"
+    "DescribeDBClusterBacktracks", applied="DBClusterIdentifier BacktrackIdentifier Filters Marker MaxRecords"
 )
 
 
@@ -55,7 +55,7 @@ class BacktrackActions(Actions):
             name = cluster["DBClusterIdentifier"]
             require_available(cluster)
             if not cluster.get("BacktrackWindow"):
-                raise rules.bad_combination(
+                raise rules.invalid_parameter_combination(
                     f"Backtrack is not enabled for the DB cluster {name}: give BacktrackWindow when you create one."
                 )
             earliest = show_cluster(region, cluster).get("EarliestBacktrackTime")
@@ -65,7 +65,7 @@ class BacktrackActions(Actions):
                     f"The DB cluster {name} can't be backtracked yet: wait until it has an EarliestBacktrackTime.",
                 )
             if not Force and _has_binlog(self, cluster):
-                raise rules.bad_combination(
+                raise rules.invalid_parameter_combination(
                     f"Binary logging is enabled for the DB cluster {name}. After a backtrack, its binary log is "
                     "useless for whoever follows it: set Force to do it all the same."
                 )
@@ -73,11 +73,11 @@ class BacktrackActions(Actions):
             to = to if to.tzinfo else to.replace(tzinfo=UTC)
             first = datetime.fromisoformat(earliest)
             if to > now:
-                raise rules.bad_value(
+                raise rules.invalid_parameter_value(
                     f"BacktrackTo is in the future: {timestamp(to)}. It is {timestamp(now)} now."
                 )
             if to < first and not UseEarliestTimeOnPointInTimeUnavailable:
-                raise rules.bad_value(
+                raise rules.invalid_parameter_value(
                     f"The DB cluster {name} can't be backtracked to {timestamp(to)}: its earliest time is {earliest}."
                 )
             document: Document = {

@@ -58,15 +58,15 @@ class ClusterDeletionActions(Actions):
         with region.store.transaction():
             cluster = get_cluster(region, DBClusterIdentifier)
             if cluster["DeletionProtection"]:
-                raise rules.bad_combination(
+                raise rules.invalid_parameter_combination(
                     "Cannot delete protected Cluster, please disable deletion protection and try again."
                 )
             if SkipFinalSnapshot and FinalDBSnapshotIdentifier:
-                raise rules.bad_combination(
+                raise rules.invalid_parameter_combination(
                     "FinalDBSnapshotIdentifier cannot be specified when SkipFinalSnapshot is true."
                 )
             if not SkipFinalSnapshot and not FinalDBSnapshotIdentifier:
-                raise rules.bad_combination(
+                raise rules.invalid_parameter_combination(
                     "FinalDBSnapshotIdentifier is required unless SkipFinalSnapshot is specified."
                 )
             if global_of(region, cluster) is not None:

@@ -42,9 +42,9 @@ from aurora_lab.emulator.controlplane.snapshots import FIRST_SECONDS
 from aurora_lab.emulator.controlplane.state.clock import timestamp
 from aurora_lab.emulator.controlplane.state.common import (
     MINUTES_A_DAY,
-    bad_combination,
-    bad_value,
     check_backup_window,
+    invalid_parameter_combination,
+    invalid_parameter_value,
     own_name,
     public,
 )
@@ -323,16 +323,16 @@ def set_monitoring(document: Cluster | Instance, asked: Mapping[str, Any]) -> No
     if interval is None and not role:
         return
     if interval not in (None, *INTERVALS):
-        raise bad_value(
+        raise invalid_parameter_value(
             f"Invalid MonitoringInterval {interval}: it must be one of {', '.join(map(str, INTERVALS))}."
         )
     seconds = document.get("MonitoringInterval", 0) if interval is None else interval
     if role and not seconds:
-        raise bad_combination(
+        raise invalid_parameter_combination(
             "You must specify a MonitoringInterval value other than 0 when you specify a MonitoringRoleARN value."
         )
     if role and not (role.startswith("arn:") and ":role/" in role):
-        raise bad_value(
+        raise invalid_parameter_value(
             "IAM role ARN value is invalid or does not include the required permissions for: ENHANCED_MONITORING"
         )
     document["MonitoringInterval"] = seconds
@@ -341,7 +341,7 @@ def set_monitoring(document: Cluster | Instance, asked: Mapping[str, Any]) -> No
     elif role:
         document["MonitoringRoleArn"] = role
     elif not document.get("MonitoringRoleArn"):
-        raise bad_combination(
+        raise invalid_parameter_combination(
             "A MonitoringRoleARN value is required if you specify a MonitoringInterval value other than 0."
         )
 
@@ -356,7 +356,7 @@ def set_insights(region: RegionState, document: Cluster | Instance, asked: Mappi
     if (enabled, mode, days, key) == (None, None, None, None):
         return
     if days is not None and days not in RETENTION_DAYS:
-        raise bad_value(
+        raise invalid_parameter_value(
             f"Invalid Performance Insights retention period {days}: it must be 7, 731, or a multiple of 31 up to 713."
         )
     given = {"PerformanceInsightsEnabled": enabled, "PerformanceInsightsRetentionPeriod": days}
@@ -372,7 +372,7 @@ def set_insights(region: RegionState, document: Cluster | Instance, asked: Mappi
     )
     if document.get("DatabaseInsightsMode") == "advanced" and kept < ADVANCED_DAYS:
         what = "cluster" if "DBClusterIdentifier" in document else "DB instance"
-        raise bad_combination(
+        raise invalid_parameter_combination(
             f"To enable the Advanced mode of Database Insights, modify your {what} to enable Performance Insights and "
             f"set the retention period for Performance Insights to at least {ADVANCED_DAYS} days."
         )

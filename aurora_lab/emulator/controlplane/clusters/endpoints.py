@@ -183,7 +183,9 @@ def _get(region: RegionState, identifier: str) -> DBClusterEndpoint:
 
 def _kind(given: str) -> str:
     if given.upper() not in TYPES:
-        raise rules.bad_value(f"Invalid endpoint type {given}: it must be one of {', '.join(TYPES)}.")
+        raise rules.invalid_parameter_value(
+            f"Invalid endpoint type {given}: it must be one of {', '.join(TYPES)}."
+        )
     return given.upper()
 
 
@@ -191,7 +193,7 @@ def _lists(
     region: RegionState, cluster: Cluster, static: list[str] | None, excluded: list[str] | None
 ) -> tuple[list[str], list[str]]:
     if static and excluded:
-        raise rules.bad_combination("StaticMembers and ExcludedMembers cannot both be given.")
+        raise rules.invalid_parameter_combination("StaticMembers and ExcludedMembers cannot both be given.")
     known = {item["DBInstanceIdentifier"] for item in members(region, cluster)}
     for name in (*(static or ()), *(excluded or ())):
         if name.lower() not in known:
@@ -216,7 +218,7 @@ def records(store: Store, identity: Identity, serving: Serving) -> dict[str, Rec
         members = members_of(store, identifier)
         custom = endpoints_of(store, identifier)
         for record in _cluster_records(cluster, members, custom, identity, serving):
-            zone[record.name] = replace(record, greets=True) if greets else record
+            zone[record.name] = replace(record, server_speaks_first=True) if greets else record
     for instance in store.view(INSTANCE).values():
         if is_database(instance):
             record = _database_record(instance, identity)

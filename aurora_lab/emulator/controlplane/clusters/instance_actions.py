@@ -203,7 +203,7 @@ class InstanceActions(Actions):
         with region.store.transaction():
             instance = get_instance(region, DBInstanceIdentifier)
             if FinalDBSnapshotIdentifier:
-                raise rules.bad_combination(
+                raise rules.invalid_parameter_combination(
                     "FinalDBSnapshotIdentifier can not be specified when deleting a cluster instance."
                 )
             check_not_deleting(instance)
@@ -233,7 +233,7 @@ class InstanceActions(Actions):
         """Restart in place; static parameters take effect. Aurora has no ForceFailover (FACTS 7.7)."""
         region = self.region
         if ForceFailover:
-            raise rules.bad_combination(
+            raise rules.invalid_parameter_combination(
                 "Cannot force failover when rebooting an Aurora instance: use failover-db-cluster."
             )
         with region.store.transaction():

@@ -29,9 +29,9 @@ from aurora_lab.emulator.controlplane.state.common import (
     MINUTES_A_DAY,
     MINUTES_A_WEEK,
     Filters,
-    bad_value,
     check_maintenance_window,
     filtered,
+    invalid_parameter_value,
     major,
     own_name,
     parse_arn,
@@ -153,9 +153,13 @@ class MaintenanceActions(Actions):
         """
         region = self.region
         if ApplyAction not in ACTIONS:
-            raise bad_value(f"Invalid value {ApplyAction} for parameter ApplyAction: {' | '.join(ACTIONS)}")
+            raise invalid_parameter_value(
+                f"Invalid value {ApplyAction} for parameter ApplyAction: {' | '.join(ACTIONS)}"
+            )
         if OptInType not in OPT_IN_TYPES:
-            raise bad_value(f"Invalid value {OptInType} for parameter OptInType: {' | '.join(OPT_IN_TYPES)}")
+            raise invalid_parameter_value(
+                f"Invalid value {OptInType} for parameter OptInType: {' | '.join(OPT_IN_TYPES)}"
+            )
         self._check_exists(ResourceIdentifier)
         cluster = _cluster(region, ResourceIdentifier)
         target = _next_minor(region, cluster) if cluster is not None else None

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.dispatch import RequestRules
 from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
 from aurora_lab.emulator.controlplane.controllers.troubles import problem
 from aurora_lab.emulator.controlplane.engines.known import AURORA, ENGINES, engine_of
 from aurora_lab.emulator.controlplane.managed_passwords import take_over
@@ -69,7 +69,7 @@ OF_EVERY_CLUSTER = {
 
 CREATE_CLUSTER = RequestRules(
     "CreateDBCluster",
-    done="""AvailabilityZones BacktrackWindow BackupRetentionPeriod CopyTagsToSnapshot DatabaseName DBClusterIdentifier
+    applied="""AvailabilityZones BacktrackWindow BackupRetentionPeriod CopyTagsToSnapshot DatabaseName DBClusterIdentifier
         DBClusterParameterGroupName DeletionProtection EnableHttpEndpoint EnableIAMDatabaseAuthentication
         Engine EngineMode EngineVersion
         GlobalClusterIdentifier KmsKeyId ManageMasterUserPassword MasterUsername MasterUserPassword
@@ -94,7 +94,7 @@ CREATE_CLUSTER = RequestRules(
 )
 MODIFY_CLUSTER = RequestRules(
     "ModifyDBCluster",
-    done="""AllowMajorVersionUpgrade ApplyImmediately BacktrackWindow BackupRetentionPeriod CopyTagsToSnapshot
+    applied="""AllowMajorVersionUpgrade ApplyImmediately BacktrackWindow BackupRetentionPeriod CopyTagsToSnapshot
         DBClusterIdentifier
         DBClusterParameterGroupName DeletionProtection EnableIAMDatabaseAuthentication EngineMode EngineVersion
         ManageMasterUserPassword
@@ -117,15 +117,15 @@ MODIFY_CLUSTER = RequestRules(
 )
 DELETE_CLUSTER = RequestRules(
     "DeleteDBCluster",
-    done="""DBClusterIdentifier SkipFinalSnapshot FinalDBSnapshotIdentifier DeleteAutomatedBackups
+    applied="""DBClusterIdentifier SkipFinalSnapshot FinalDBSnapshotIdentifier DeleteAutomatedBackups
         DeleteDBInstances""",
 )
-START_CLUSTER = RequestRules("StartDBCluster", done="DBClusterIdentifier")
-STOP_CLUSTER = RequestRules("StopDBCluster", done="DBClusterIdentifier")
-FAILOVER_CLUSTER = RequestRules("FailoverDBCluster", done="DBClusterIdentifier TargetDBInstanceIdentifier")
+START_CLUSTER = RequestRules("StartDBCluster", applied="DBClusterIdentifier")
+STOP_CLUSTER = RequestRules("StopDBCluster", applied="DBClusterIdentifier")
+FAILOVER_CLUSTER = RequestRules("FailoverDBCluster", applied="DBClusterIdentifier TargetDBInstanceIdentifier")
 # No other account shares clusters with this one, so IncludeShared adds none.
 DESCRIBE_CLUSTERS = RequestRules(
-    "DescribeDBClusters", done="DBClusterIdentifier Filters IncludeShared Marker MaxRecords"
+    "DescribeDBClusters", applied="DBClusterIdentifier Filters IncludeShared Marker MaxRecords"
 )
 
 OF_THE_CLUSTER = {
@@ -187,7 +187,7 @@ OF_EVERY_INSTANCE = {
 
 CREATE_INSTANCE = RequestRules(
     "CreateDBInstance",
-    done="""EnablePerformanceInsights
+    applied="""EnablePerformanceInsights
         AvailabilityZone DBClusterIdentifier DBInstanceClass DBInstanceIdentifier DBParameterGroupName
         DBSubnetGroupName Engine EngineVersion LicenseModel NetworkType OptionGroupName PreferredMaintenanceWindow
         PromotionTier StorageEncrypted
@@ -207,7 +207,7 @@ CREATE_INSTANCE = RequestRules(
 )
 MODIFY_INSTANCE = RequestRules(
     "ModifyDBInstance",
-    done="""EnablePerformanceInsights
+    applied="""EnablePerformanceInsights
         ApplyImmediately CertificateRotationRestart DBInstanceClass DBInstanceIdentifier DBParameterGroupName
         LicenseModel NetworkType NewDBInstanceIdentifier OptionGroupName PreferredMaintenanceWindow PromotionTier
         StorageType""",
@@ -230,22 +230,23 @@ MODIFY_INSTANCE = RequestRules(
 # An Aurora instance has no snapshots or backups of its own, so there are none to keep or remove.
 DELETE_INSTANCE = RequestRules(
     "DeleteDBInstance",
-    done="DBInstanceIdentifier SkipFinalSnapshot FinalDBSnapshotIdentifier DeleteAutomatedBackups",
+    applied="DBInstanceIdentifier SkipFinalSnapshot FinalDBSnapshotIdentifier DeleteAutomatedBackups",
 )
 DESCRIBE_INSTANCES = RequestRules(
-    "DescribeDBInstances", done="DBInstanceIdentifier Filters Marker MaxRecords"
+    "DescribeDBInstances", applied="DBInstanceIdentifier Filters Marker MaxRecords"
 )
-REBOOT_INSTANCE = RequestRules("RebootDBInstance", done="DBInstanceIdentifier ForceFailover")
+REBOOT_INSTANCE = RequestRules("RebootDBInstance", applied="DBInstanceIdentifier ForceFailover")
 
 CREATE_ENDPOINT = RequestRules(
     "CreateDBClusterEndpoint",
-    done="DBClusterIdentifier DBClusterEndpointIdentifier EndpointType StaticMembers ExcludedMembers",
+    applied="DBClusterIdentifier DBClusterEndpointIdentifier EndpointType StaticMembers ExcludedMembers",
     recorded="Tags",
 )
 MODIFY_ENDPOINT = RequestRules(
-    "ModifyDBClusterEndpoint", done="DBClusterEndpointIdentifier EndpointType StaticMembers ExcludedMembers"
+    "ModifyDBClusterEndpoint",
+    applied="DBClusterEndpointIdentifier EndpointType StaticMembers ExcludedMembers",
 )
-DELETE_ENDPOINT = RequestRules("DeleteDBClusterEndpoint", done="DBClusterEndpointIdentifier")
+DELETE_ENDPOINT = RequestRules("DeleteDBClusterEndpoint", applied="DBClusterEndpointIdentifier")
 
 
 def unusual(asked: Mapping[str, Any]) -> dict[str, Any]:
@@ -263,15 +264,17 @@ BACKUP_TAGS = "cluster-auto-backup"
 def check_request(engine: str, asked: dict[str, Any]) -> None:
     """Check CreateDBCluster; a restore, which gets much from its source, isn't checked. Raises AwsError."""
     if engine in ("postgres", "mysql"):
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             f"A Multi-AZ DB cluster (Engine {engine}) is not offered by this local region. For an Aurora cluster, use "
             "the engine aurora-postgresql or aurora-mysql."
         )
-    CREATE_CLUSTER.check(unusual(asked))
+    CREATE_CLUSTER.reject_unsupported(unusual(asked))
     take_over(asked)
     for name in ("MasterUsername", "MasterUserPassword"):
         if not asked.get(name):
-            raise rules.bad_value(f"The parameter {name} must be provided and must not be blank.")
+            raise rules.invalid_parameter_value(
+                f"The parameter {name} must be provided and must not be blank."
+            )
     naming = ENGINES.get(engine, ENGINES[rules.ENGINE])  # an engine that doesn't exist is refused by its name
     naming.check_username(asked["MasterUsername"])
     if asked.get("DatabaseName"):
@@ -281,7 +284,7 @@ def check_request(engine: str, asked: dict[str, Any]) -> None:
 def check_creation(asked: dict[str, Any]) -> None:
     """Raises AwsError for a cluster that can't be created."""
     if asked.get("EngineMode") not in (None, "provisioned"):
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             f"The engine mode {asked['EngineMode']} you requested is currently unavailable."
         )
     if scaling := asked.get("ServerlessV2ScalingConfiguration"):
@@ -290,7 +293,7 @@ def check_creation(asked: dict[str, Any]) -> None:
         )
     for item in asked.get("TagSpecifications") or ():
         if item.get("ResourceType") != BACKUP_TAGS:
-            raise rules.bad_value(
+            raise rules.invalid_parameter_value(
                 f"Invalid resource type {item.get('ResourceType')} in TagSpecifications: it must be {BACKUP_TAGS}."
             )
     check_values(asked)
@@ -299,8 +302,10 @@ def check_creation(asked: dict[str, Any]) -> None:
 def check_modification(asked: dict[str, Any]) -> None:
     """Check ModifyDBCluster, as far as that does not depend on the cluster. Raises AwsError."""
     if asked.get("EngineMode") not in (None, "provisioned"):
-        raise rules.bad_combination("The DB engine mode can be modified only from serverless to provisioned.")
-    MODIFY_CLUSTER.check(unusual(asked))
+        raise rules.invalid_parameter_combination(
+            "The DB engine mode can be modified only from serverless to provisioned."
+        )
+    MODIFY_CLUSTER.reject_unsupported(unusual(asked))
     check_values(asked)
 
 
@@ -314,7 +319,7 @@ def check_values(asked: dict[str, Any]) -> None:
     if (window := asked.get("PreferredMaintenanceWindow")) is not None:
         rules.check_maintenance_window(window)
     if asked.get("StorageType") not in (None, "aurora", "aurora-iopt1"):
-        raise rules.bad_value(
+        raise rules.invalid_parameter_value(
             f"Invalid storage type {asked['StorageType']}: Aurora has aurora and aurora-iopt1."
         )
     rules.check_lifecycle(asked.get("EngineLifecycleSupport"))
@@ -327,7 +332,7 @@ def named_zones(region: RegionState, asked: Sequence[str] | None) -> list[str]:
     """
     known, named = zones(region.name), list(asked or ())
     if len(named) > MOST_ZONES:
-        raise rules.bad_value(f"You cannot specify more than {MOST_ZONES} availability zones.")
+        raise rules.invalid_parameter_value(f"You cannot specify more than {MOST_ZONES} availability zones.")
     unknown = [zone for zone in named if zone not in known]
     if unknown:
         listed = ", ".join(unknown)
@@ -356,7 +361,7 @@ def parameter_group(region: RegionState, name: str | None, family: str) -> str:
     if group is None:
         raise aws_error("DBClusterParameterGroupNotFoundFault", f"DBClusterParameterGroup not found: {name}")
     if group["DBParameterGroupFamily"] != family:
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             f"The parameter group {name} with DBParameterGroupFamily {group['DBParameterGroupFamily']} "
             f"can't be used for this cluster. Use a parameter group with DBParameterGroupFamily {family}."
         )
@@ -397,13 +402,13 @@ _REFUSED = {
 
 FROM_SNAPSHOT = RequestRules(
     "RestoreDBClusterFromSnapshot",
-    done=f"{_DONE} SnapshotIdentifier Engine EngineVersion DatabaseName",
+    applied=f"{_DONE} SnapshotIdentifier Engine EngineVersion DatabaseName",
     recorded=f"{_RECORDED} AvailabilityZones",
     refused=_REFUSED,
 )
 TO_POINT_IN_TIME = RequestRules(
     "RestoreDBClusterToPointInTime",
-    done=f"""{_DONE} RestoreType SourceDBClusterIdentifier SourceDbClusterResourceId RestoreToTime
+    applied=f"""{_DONE} RestoreType SourceDBClusterIdentifier SourceDbClusterResourceId RestoreToTime
         UseLatestRestorableTime""",
     recorded=_RECORDED,
     refused=_REFUSED,
@@ -420,21 +425,21 @@ def check_new_instance(engine: str, size: str, asked: dict[str, Any]) -> None:
     if engine not in AURORA:
         raise rules.not_offered(f"A DB instance with engine {engine}")
     if not asked.get("DBClusterIdentifier"):
-        raise rules.bad_combination(f"DBClusterIdentifier is required for engine {engine}.")
+        raise rules.invalid_parameter_combination(f"DBClusterIdentifier is required for engine {engine}.")
     if asked.get("DeletionProtection") is not None:
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             "Deletion Protection can only be applied on the Cluster level, not for individual instances"
         )
     for name in _given(asked, SET_AT_THE_CLUSTER):
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             "The requested DB Instance will be a member of a DB Cluster. "
             f"Set {SET_AT_THE_CLUSTER[name]} for the DB Cluster."
         )
     if asked.get("MultiAZ"):
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             "MultiAZ is not supported for Aurora: add a reader in another zone instead."
         )
-    CREATE_INSTANCE.check(unusual(asked))
+    CREATE_INSTANCE.reject_unsupported(unusual(asked))
     check_class(size)
     _check_values(asked)
 
@@ -442,11 +447,11 @@ def check_new_instance(engine: str, size: str, asked: dict[str, Any]) -> None:
 def check_instance_change(asked: dict[str, Any]) -> None:
     """Check ModifyDBInstance, as far as that does not depend on the instance. Raises AwsError."""
     for name in _given(asked, MODIFIED_AT_THE_CLUSTER):
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             "The specified DB Instance is a member of a cluster. "
             f"Modify {MODIFIED_AT_THE_CLUSTER[name]} for the DB Cluster using the ModifyDbCluster API"
         )
-    MODIFY_INSTANCE.check(unusual(asked))
+    MODIFY_INSTANCE.reject_unsupported(unusual(asked))
     if asked.get("DBInstanceClass") is not None:
         check_class(asked["DBInstanceClass"])
     _check_values(asked)
@@ -458,32 +463,36 @@ def check_in_cluster(region: RegionState, cluster: Cluster, asked: dict[str, Any
     engine = engine_of(cluster)
     engine.check(asked)
     if asked.get("LicenseModel") not in (None, engine.license):
-        raise rules.bad_combination(f"The only license model of {engine.name} is {engine.license}.")
+        raise rules.invalid_parameter_combination(
+            f"The only license model of {engine.name} is {engine.license}."
+        )
     check_serverless(cluster, asked.get("DBInstanceClass"))
     monitoring = cluster.get("MonitoringInterval")
     if monitoring and asked.get("MonitoringInterval") not in (None, monitoring):
-        raise rules.bad_combination("MonitoringInterval conflicts with cluster level parameter.")
+        raise rules.invalid_parameter_combination(
+            "MonitoringInterval conflicts with cluster level parameter."
+        )
     # Templates repeat the cluster's setting on its instances, for linters that ask for it there.
     if asked.get("StorageEncrypted") not in (None, cluster["StorageEncrypted"]):
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             "The requested DB Instance will be a member of a DB Cluster. Set storage encryption for the DB Cluster."
         )
     storage = cluster.get("StorageType", "aurora")
     if asked.get("StorageType") not in (None, storage):
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             f"Storage type {asked['StorageType']} is not that of the DB Cluster, which has {storage}. "
             "Set the storage type for the DB Cluster."
         )
     group = asked.get("DBSubnetGroupName")
     check_network(region, group or cluster["DBSubnetGroup"], asked.get("NetworkType"))
     if group is not None and group.lower() != cluster["DBSubnetGroup"].lower():
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             f"The DB subnet group {group} is not that of the DB Cluster, which is in {cluster['DBSubnetGroup']}."
         )
     rules.check_option_group(asked.get("OptionGroupName"), default_option_group(version))
     zone = asked.get("AvailabilityZone")
     if zone is not None and zone not in zones(region.name):
-        raise rules.bad_value(
+        raise rules.invalid_parameter_value(
             f"Invalid availability zone {zone}: this cluster has {', '.join(zones(region.name))}."
         )
 
@@ -491,7 +500,7 @@ def check_in_cluster(region: RegionState, cluster: Cluster, asked: dict[str, Any
 def check_serverless(cluster: Cluster, size: str | None) -> None:
     """Raises InvalidParameterCombination for a class that the cluster does not allow."""
     if size == SERVERLESS and "ServerlessV2ScalingConfiguration" not in cluster:
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             "Set the Serverless v2 scaling configuration on the parent DB cluster "
             "before creating a Serverless v2 DB instance."
         )
@@ -499,7 +508,7 @@ def check_serverless(cluster: Cluster, size: str | None) -> None:
 
 def check_class(size: str) -> None:
     if instance_class(size) is None:
-        raise rules.bad_value(
+        raise rules.invalid_parameter_value(
             f"Invalid DB Instance class: {size}. describe-orderable-db-instance-options lists those there are."
         )
 
@@ -513,7 +522,9 @@ def instance_parameter_group(region: RegionState, version: str, name: str | None
     if group is None:
         raise aws_error("DBParameterGroupNotFoundFault", f"DBParameterGroup not found: {name}")
     if group["DBParameterGroupFamily"] != wanted:
-        raise rules.bad_combination(f"The parameter group {name} is not of the family {wanted}.")
+        raise rules.invalid_parameter_combination(
+            f"The parameter group {name} is not of the family {wanted}."
+        )
     return str(group["DBParameterGroupName"])
 
 

@@ -57,12 +57,14 @@ class RestoreActions(Actions):
     ) -> dict[str, Any]:
         """Create a cluster with the data of a snapshot, manual or automated."""
         region = self.region
-        FROM_SNAPSHOT.check(unusual(asked))
+        FROM_SNAPSHOT.reject_unsupported(unusual(asked))
         identifier = checked_name(DBClusterIdentifier, "DBClusterIdentifier")
         check_engine(Engine)
         snapshot = get_snapshot(region, SnapshotIdentifier)
         if Engine != snapshot["Engine"]:
-            raise rules.bad_combination(f"A snapshot of {snapshot['Engine']} cannot be restored as {Engine}.")
+            raise rules.invalid_parameter_combination(
+                f"A snapshot of {snapshot['Engine']} cannot be restored as {Engine}."
+            )
         if snapshot["Status"] != "available":
             raise aws_error(
                 "InvalidDBClusterSnapshotStateFault",
@@ -92,18 +94,24 @@ class RestoreActions(Actions):
     ) -> dict[str, Any]:
         """Create a cluster with another one's past data, or a clone of it (FACTS 11.2, 11.4, 11.8)."""
         region = self.region
-        TO_POINT_IN_TIME.check(unusual(asked))
+        TO_POINT_IN_TIME.reject_unsupported(unusual(asked))
         identifier = checked_name(DBClusterIdentifier, "DBClusterIdentifier")
         kind = RestoreType or FULL_COPY
         if kind not in (FULL_COPY, CLONE):
-            raise rules.bad_value(f"Invalid restore type {kind}: it must be {FULL_COPY} or {CLONE}.")
+            raise rules.invalid_parameter_value(
+                f"Invalid restore type {kind}: it must be {FULL_COPY} or {CLONE}."
+            )
         if RestoreToTime is not None and (UseLatestRestorableTime or kind == CLONE):
             other = "UseLatestRestorableTime" if UseLatestRestorableTime else f"RestoreType {CLONE}"
-            raise rules.bad_combination(f"RestoreToTime cannot be specified together with {other}.")
+            raise rules.invalid_parameter_combination(
+                f"RestoreToTime cannot be specified together with {other}."
+            )
         if RestoreToTime is None and not UseLatestRestorableTime and kind == FULL_COPY:
-            raise rules.bad_combination("Either RestoreToTime or UseLatestRestorableTime must be specified.")
+            raise rules.invalid_parameter_combination(
+                "Either RestoreToTime or UseLatestRestorableTime must be specified."
+            )
         if bool(SourceDBClusterIdentifier) == bool(SourceDbClusterResourceId):
-            raise rules.bad_combination(
+            raise rules.invalid_parameter_combination(
                 "Either SourceDBClusterIdentifier or SourceDbClusterResourceId must be specified."
             )
         source = self._source(SourceDBClusterIdentifier, SourceDbClusterResourceId)
@@ -119,7 +127,7 @@ class RestoreActions(Actions):
         if living:
             rules.require_volume(living, "A restore")
         if asked.get("KmsKeyId") and not source["StorageEncrypted"]:
-            raise rules.bad_combination(
+            raise rules.invalid_parameter_combination(
                 "KmsKeyId cannot be specified when the source DB cluster is not encrypted: restore a snapshot of it."
             )
         restore: Document = {"resource": source["DbClusterResourceId"], "until": None}
@@ -228,7 +236,7 @@ def _version(region: RegionState, has: str, asked: str | None) -> str:
         return engine.present(region.engines, has)
     engine.require("another version", f"Another engine version than {has}, which the data has,")
     if major(asked) != major(has) or parse_version(asked) <= parse_version(has):
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             f"What is restored has engine version {has}. The new cluster can have that or a later {major(has)}; "
             "to another major version, upgrade it afterwards."
         )

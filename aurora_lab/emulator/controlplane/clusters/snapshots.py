@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.errors import no_answer
+from aurora_lab.emulator.controlplane.api.errors import region_down_error
 from aurora_lab.emulator.controlplane.clusters.documents import (
     earliest_moment,
     forget_backup,
@@ -127,11 +127,13 @@ class SnapshotActions(Actions):
                 source = get_snapshot(region, SourceDBClusterSnapshotIdentifier)
             require_status(OF_CLUSTERS, source, "available")
             if KmsKeyId and not source["StorageEncrypted"]:
-                raise rules.bad_combination(
+                raise rules.invalid_parameter_combination(
                     "KmsKeyId cannot be specified when copying an unencrypted DB cluster snapshot."
                 )
             if source["StorageEncrypted"] and there is not region and not KmsKeyId:
-                raise rules.bad_value("Must specify new KMS key for cross region encrypted snapshot copy.")
+                raise rules.invalid_parameter_value(
+                    "Must specify new KMS key for cross region encrypted snapshot copy."
+                )
             copy = new_copy(region, identifier, source)
             if KmsKeyId:
                 copy["KmsKeyId"] = KmsKeyId
@@ -224,7 +226,7 @@ def _region_of(region: RegionState, identifier: str) -> RegionState:
     if there is None or there is region:
         return region
     if is_down(there):
-        raise no_answer(there.name)
+        raise region_down_error(there.name)
     return there
 
 

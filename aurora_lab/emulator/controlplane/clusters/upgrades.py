@@ -35,7 +35,7 @@ def wanted_version(region: RegionState, cluster: Cluster, asked: dict[str, Any])
     version, has = asked.get("EngineVersion"), cluster["EngineVersion"]
     if version in (None, has, major(has)):
         if asked.get("DBInstanceParameterGroupName"):
-            raise rules.bad_combination(
+            raise rules.invalid_parameter_combination(
                 "The db-instance-parameter-group-name can only be specified for a major engine version upgrade. "
                 "Otherwise, change the parameter group of each DB instance."
             )
@@ -43,7 +43,7 @@ def wanted_version(region: RegionState, cluster: Cluster, asked: dict[str, Any])
     engine = engine_of(cluster)
     target = engine.installed(region.engines, version)
     if parse_version(target) < parse_version(has):
-        raise rules.bad_combination(f"Cannot upgrade {engine.name} from {has} to {target}")
+        raise rules.invalid_parameter_combination(f"Cannot upgrade {engine.name} from {has} to {target}")
     return target if target != has else None  # a version may have several names
 
 
@@ -69,7 +69,7 @@ def check(region: RegionState, cluster: Cluster, target: str, asked: dict[str, A
     if major(target) == major(has):
         return upgrade
     if not asked.get("AllowMajorVersionUpgrade"):
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             "The AllowMajorVersionUpgrade flag must be present when upgrading to a new major version."
         )
     upgrade["groups"] = {
@@ -120,7 +120,7 @@ def _instance_group(region: RegionState, cluster: Cluster, target: str, name: st
 def _require_default(name: str, what: str) -> None:
     """A custom group needs a named successor for the new version. Raises InvalidParameterCombination."""
     if not name.startswith("default."):
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             f"The current {what} {name} is custom. You must explicitly specify a new {what}, either default or custom, "
             "for the engine version upgrade."
         )

@@ -22,7 +22,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
-from aurora_lab.emulator.controlplane.api.server import hold
+from aurora_lab.emulator.controlplane.api.long_polling import long_poll
 from aurora_lab.emulator.controlplane.controllers.meters import SAMPLE_LAB_SECONDS, Meters, Used
 from aurora_lab.emulator.controlplane.controllers.quiet import LONGEST_SECONDS as LONGEST_QUIET
 from aurora_lab.emulator.controlplane.controllers.quiet import SHORTEST_SECONDS, Quiet
@@ -606,7 +606,7 @@ def wait_until_settled(region: RegionState, found: Callable[[], Sequence[Cluster
         except AwsError:
             return True  # The resource is gone: the call itself will say so.
 
-    hold(settled, region.changed, HOLD_SECONDS)
+    long_poll(settled, region.changed, HOLD_SECONDS)
 
 
 # The parameter groups that a running server was started with.

@@ -36,7 +36,7 @@ from aurora_lab.emulator.controlplane.data_api.values import (
     too_slow,
     unsupported,
 )
-from aurora_lab.emulator.controlplane.pgwire.tokens import Token
+from aurora_lab.emulator.controlplane.pgwire.sql_lexer import Token
 
 _TOKEN = re.compile(
     r"""

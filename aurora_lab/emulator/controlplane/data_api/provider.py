@@ -10,8 +10,8 @@ from functools import partial
 from pkgutil import resolve_name
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.dispatch import RequestRules
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
+from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
 from aurora_lab.emulator.controlplane.clusters.auto_pause import rouse
 from aurora_lab.emulator.controlplane.data_api.session import LONGEST_SECONDS, Login, Session
 from aurora_lab.emulator.controlplane.data_api.transactions import Transactions
@@ -31,6 +31,15 @@ from aurora_lab.emulator.controlplane.state.part import Actions
 from aurora_lab.emulator.controlplane.state.pauses import pause_state
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 
+# The operations.
+
+Answer = dict[str, Any]
+
+# How each request parameter for the Data API is treated; see `RequestRules`.
+
+PRODUCT = "the Data API"
+_LOGIN = "resourceArn secretArn database"
+
 # Finds the cluster of a Data API request by its ARN, and the user and password by their secret.
 
 
@@ -46,7 +55,7 @@ def connect(
     host, port = region.router_address
     engine = engine_of(cluster)
     if engine.greets:  # the router can't read a name, so the endpoint has an address or a port of its own
-        host, port = region.router.doors()[cluster["Endpoint"]]
+        host, port = region.router.socket_addresses()[cluster["Endpoint"]]
     elif cluster["Port"] in region.router.ports():
         port = cluster["Port"]
     database = database or cluster.get("DatabaseName") or engine.first_database
@@ -98,11 +107,6 @@ def _login(region: RegionState, name: str) -> tuple[str, str]:
         raise aws_error("SecretsErrorException", str(error), SERVICE) from error
     except BadSecretError as error:
         raise aws_error("InvalidSecretException", str(error), SERVICE) from error
-
-
-# The operations.
-
-Answer = dict[str, Any]
 
 
 class DataApiProvider(Actions):
@@ -238,24 +242,19 @@ def _going_on(opened: AbstractContextManager[Session], run_in: Callable[[Session
         raise too_slow() from None
 
 
-# How each request parameter for the Data API is treated; see `RequestRules`.
-
-PRODUCT = "the Data API"
-
 _data = partial(
     RequestRules,
     service="rds-data",
     refused={"schema": "AWS refuses it, too; name the schema in the statement"},
 )
-_LOGIN = "resourceArn secretArn database"
 
 EXECUTE = _data(
     "ExecuteStatement",
-    done=f"{_LOGIN} sql parameters transactionId includeResultMetadata continueAfterTimeout resultSetOptions "
+    applied=f"{_LOGIN} sql parameters transactionId includeResultMetadata continueAfterTimeout resultSetOptions "
     "formatRecordsAs",
 )
-BATCH = _data("BatchExecuteStatement", done=f"{_LOGIN} sql parameterSets transactionId")
-BEGIN = _data("BeginTransaction", done=_LOGIN)
+BATCH = _data("BatchExecuteStatement", applied=f"{_LOGIN} sql parameterSets transactionId")
+BEGIN = _data("BeginTransaction", applied=_LOGIN)
 
 
 # Two operations of RDS's own API, which switch a cluster's HTTP endpoint on and off.

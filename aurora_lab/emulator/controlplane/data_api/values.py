@@ -15,7 +15,7 @@ from math import isfinite
 from typing import Any, NamedTuple
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
-from aurora_lab.emulator.controlplane.pgwire.tokens import Token, scan
+from aurora_lab.emulator.controlplane.pgwire.sql_lexer import Token, tokenize_sql
 from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
 NAME = re.compile("[A-Za-z0-9_]+")
@@ -62,7 +62,7 @@ class Statement:
         self.only_reads = words[0] in READS
 
     def _scan(self) -> Iterator[Token]:
-        return scan(self.sql)
+        return tokenize_sql(self.sql)
 
     def _is_routine(self, words: Sequence[str]) -> bool:
         """A function's body may have several statements, between BEGIN ATOMIC and END."""

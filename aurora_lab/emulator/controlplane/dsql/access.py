@@ -7,7 +7,7 @@ from typing import Any
 
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET
 from aurora_lab.emulator.controlplane.pgwire.messages import RefusedError
-from aurora_lab.emulator.controlplane.pgwire.signed_requests import read_token
+from aurora_lab.emulator.controlplane.pgwire.sigv4 import parse_auth_token
 
 ADMIN = "admin"
 ADMIN_ACTION, OTHER_ACTION = "DbConnectAdmin", "DbConnect"
@@ -18,25 +18,25 @@ HOW = "Make a new one: generate_db_connect_admin_auth_token of boto3's client, o
 
 def check_token(token: str, host: str, region: str, user: str, now: datetime | None = None) -> None:
     """Raise RefusedError unless `token` lets `user` connect to `host` now."""
-    found = read_token(token)
-    if not found.is_one:
+    found = parse_auth_token(token)
+    if not found.is_auth_token:
         raise _denied(f"This is no authentication token. {HOW}")
     action = ADMIN_ACTION if user == ADMIN else OTHER_ACTION
-    if found.said["Action"] != action:
-        raise _denied(f"The token is for the action {found.said['Action']}; user {user} needs {action}.")
+    if found.params["Action"] != action:
+        raise _denied(f"The token is for the action {found.params['Action']}; user {user} needs {action}.")
     if found.host != host:
         raise _denied(f"The token is for {found.host or None}, not for this cluster. {HOW}")
-    if not found.is_for(region, SERVICE):
+    if not found.is_scoped_to(region, SERVICE):
         raise _denied(f"Credential should be scoped to a valid region: {region}.")
     try:
-        made, life = found.life()
+        made, life = found.validity()
     except ValueError:
         raise _denied("The token does not say until when it is good.") from None
     if life > LONGEST:
         raise _denied("A token can be good for 604800 seconds at most.")
     if made + life < (now or datetime.now(UTC)):
         raise _denied(f"The token has expired: it was good for {life.total_seconds():g} s. {HOW}")
-    if not found.is_genuine(region, SERVICE):
+    if not found.has_valid_signature(region, SERVICE):
         raise _denied("The token's signature does not match: it was changed, or signed with another secret.")
 
 

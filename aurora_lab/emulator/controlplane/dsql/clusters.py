@@ -459,7 +459,7 @@ class DsqlClusters(Part):
             self.region.publish_changes()
             for cluster in self.region.store.all(KIND):
                 if why_silent(self.region, cluster):
-                    keeper.relay.hang_up(cluster["endpoint"])
+                    keeper.relay.disconnect_clients(cluster["endpoint"])
 
     def close(self, stop_servers: bool) -> None:
         with self._lock:
@@ -654,7 +654,7 @@ class _Keeper(Watcher):
 
     def _remove(self, cluster: DsqlCluster) -> None:
         identifier, store = cluster["identifier"], self._region.store
-        self.relay.hang_up(cluster["endpoint"])
+        self.relay.disconnect_clients(cluster["endpoint"])
         if has_server(cluster):
             self._recovery.retire(cluster)
             self._plane(cluster).delete()

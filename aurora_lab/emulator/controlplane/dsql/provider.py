@@ -10,8 +10,8 @@ from collections.abc import Iterable, Mapping
 from functools import partial
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.dispatch import RequestRules
-from aurora_lab.emulator.controlplane.api.server import hold
+from aurora_lab.emulator.controlplane.api.long_polling import long_poll
+from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
 from aurora_lab.emulator.controlplane.dsql.clusters import (
     DELETED,
     KIND,
@@ -45,6 +45,25 @@ SETTLED = frozenset({"ACTIVE", "FAILED", "PENDING_SETUP", "PENDING_DELETE"})
 TOKENS_KEPT = 1000
 """The number of client tokens that are remembered: a client without an answer asks again within minutes."""
 
+# How each request parameter for Aurora DSQL is treated; see `RequestRules`.
+
+PRODUCT = "Aurora DSQL"
+OWNED_BY_AWS = "AWS_OWNED_KMS_KEY"
+"""The reserved value for a key that AWS owns; every cluster here has it."""
+_OTHER_KEY = f"its clusters have the key that AWS owns ({OWNED_BY_AWS}), and their files are not encrypted"
+_POLICIES = "its clusters have no policies, and whoever has a token may connect"
+_METRICS = "it measures no single queries"
+
+# The parameter `multiRegionProperties`: with which clusters and witness one is to be linked (FACTS 10.35).
+
+AMERICA = frozenset({"us-east-1", "us-east-2", "us-west-2", "ca-central-1", "ca-west-1"})
+ASIA = frozenset(
+    {"ap-east-1", "ap-south-1", "ap-northeast-3", "ap-northeast-2", "ap-southeast-1", "ap-northeast-1"}
+)
+EUROPE = frozenset({"eu-central-1", "eu-west-1", "eu-west-2", "eu-west-3", "eu-south-2", "eu-north-1"})
+LINKABLE = AMERICA | ASIA | EUROPE
+"""The Regions that linked clusters and their witness can be in (FACTS 10.36)."""
+
 
 class DsqlProvider:
     def __init__(self, region: RegionState) -> None:
@@ -64,7 +83,7 @@ class DsqlProvider:
         **others: Any,
     ) -> dict[str, Any]:
         """Create a cluster, empty or from a `source`. A repeated client token returns the cluster that it created."""
-        CREATE.check(without_defaults(others))
+        CREATE.reject_unsupported(without_defaults(others))
         region, store, part = self.region, self.region.store, self.region.part(DsqlClusters)
         with part.linking:
             clusters = store.all(KIND)
@@ -118,7 +137,7 @@ class DsqlProvider:
             found = self.region.store.get(KIND, identifier)
             return found is None or found["status"] in SETTLED
 
-        hold(settled, self.region.changed)
+        long_poll(settled, self.region.changed)
         deleted = self.region.store.get(DELETED, identifier) if includeDeleted else None
         found = deleted or self._find(identifier)
         shown = public(found) | {"recoveryDetails": details(self.region, found)}
@@ -146,7 +165,7 @@ class DsqlProvider:
         **others: Any,
     ) -> dict[str, Any]:
         """Change a cluster, or name the peers of one that waits for them."""
-        UPDATE.check(without_defaults(others))
+        UPDATE.reject_unsupported(without_defaults(others))
         part = self.region.part(DsqlClusters)
         with part.linking:
             if done := self._answers.get(("update", identifier, clientToken or "")):
@@ -265,18 +284,10 @@ def _check_quota(clusters: list[DsqlCluster], linked: bool) -> None:
         raise quota(most, kind)
 
 
-# How each request parameter for Aurora DSQL is treated; see `RequestRules`.
-
-PRODUCT = "Aurora DSQL"
-OWNED_BY_AWS = "AWS_OWNED_KMS_KEY"
-"""The reserved value for a key that AWS owns; every cluster here has it."""
-_OTHER_KEY = f"its clusters have the key that AWS owns ({OWNED_BY_AWS}), and their files are not encrypted"
-_POLICIES = "its clusters have no policies, and whoever has a token may connect"
-_METRICS = "it measures no single queries"
 _dsql = partial(RequestRules, service="dsql")
 CREATE = _dsql(
     "CreateCluster",
-    done="source deletionProtectionEnabled tags clientToken multiRegionProperties recoveryPeriodInDays",
+    applied="source deletionProtectionEnabled tags clientToken multiRegionProperties recoveryPeriodInDays",
     refused={
         "kmsEncryptionKey": _OTHER_KEY,
         "policy": _POLICIES,
@@ -286,7 +297,7 @@ CREATE = _dsql(
 )
 UPDATE = _dsql(
     "UpdateCluster",
-    done="identifier deletionProtectionEnabled clientToken multiRegionProperties recoveryPeriodInDays",
+    applied="identifier deletionProtectionEnabled clientToken multiRegionProperties recoveryPeriodInDays",
     refused={
         "kmsEncryptionKey": _OTHER_KEY,
         "metricGroups": _METRICS,
@@ -295,13 +306,13 @@ UPDATE = _dsql(
 TABLES = (
     CREATE,
     UPDATE,
-    _dsql("DeleteCluster", done="identifier clientToken"),
-    _dsql("GetCluster", done="identifier includeDeleted"),
-    _dsql("ListClusters", done="includeDeleted maxResults nextToken"),
-    _dsql("ListStreams", done="clusterIdentifier maxResults nextToken"),
-    _dsql("ListTagsForResource", done="resourceArn"),
-    _dsql("TagResource", done="resourceArn tags"),
-    _dsql("UntagResource", done="resourceArn tagKeys"),
+    _dsql("DeleteCluster", applied="identifier clientToken"),
+    _dsql("GetCluster", applied="identifier includeDeleted"),
+    _dsql("ListClusters", applied="includeDeleted maxResults nextToken"),
+    _dsql("ListStreams", applied="clusterIdentifier maxResults nextToken"),
+    _dsql("ListTagsForResource", applied="resourceArn"),
+    _dsql("TagResource", applied="resourceArn tags"),
+    _dsql("UntagResource", applied="resourceArn tagKeys"),
 )
 """One for each operation of the provider."""
 
@@ -309,17 +320,6 @@ TABLES = (
 def without_defaults(asked: Mapping[str, Any]) -> dict[str, Any]:
     """The parameters, except the default key, which every cluster has."""
     return {name: value for name, value in asked.items() if value != OWNED_BY_AWS}
-
-
-# The parameter `multiRegionProperties`: with which clusters and witness one is to be linked (FACTS 10.35).
-
-AMERICA = frozenset({"us-east-1", "us-east-2", "us-west-2", "ca-central-1", "ca-west-1"})
-ASIA = frozenset(
-    {"ap-east-1", "ap-south-1", "ap-northeast-3", "ap-northeast-2", "ap-southeast-1", "ap-northeast-1"}
-)
-EUROPE = frozenset({"eu-central-1", "eu-west-1", "eu-west-2", "eu-west-3", "eu-south-2", "eu-north-1"})
-LINKABLE = AMERICA | ASIA | EUROPE
-"""The Regions that linked clusters and their witness can be in (FACTS 10.36)."""
 
 
 def first_properties(region: RegionState, arn: str, asked: dict[str, Any]) -> MultiRegionProperties | None:

@@ -21,9 +21,14 @@ from aurora_lab.emulator.controlplane.dsql.access import ADMIN, check_token
 from aurora_lab.emulator.controlplane.dsql.statements import Kind, Statement, check, split
 from aurora_lab.emulator.controlplane.dsql.transaction import AGE_SECONDS, IDLE, Backend, Outcome, Transaction
 from aurora_lab.emulator.controlplane.pgwire import messages as wire
-from aurora_lab.emulator.controlplane.pgwire.door import Door
-from aurora_lab.emulator.controlplane.pgwire.login import ask_token, welcome
-from aurora_lab.emulator.controlplane.pgwire.messages import Channel, ClosedError, RefusedError, text
+from aurora_lab.emulator.controlplane.pgwire.listener import PostgresListener
+from aurora_lab.emulator.controlplane.pgwire.login import request_auth_token, send_login_success
+from aurora_lab.emulator.controlplane.pgwire.messages import (
+    Channel,
+    ClosedError,
+    RefusedError,
+    encode_cstring,
+)
 from aurora_lab.emulator.dataplane.connections import Address
 
 UNNAMED = "lab"
@@ -72,10 +77,10 @@ class Session:
         while True:
             connection.settimeout(max(0.001, until() - monotonic()))
             try:
-                kind, body = self._client.read()
+                kind, body = self._client.read_message()
             except TimeoutError:
                 connection.settimeout(GOODBYE_SECONDS)
-                self._client.refuse(RefusedError("57P01", TOO_OLD))
+                self._client.send_fatal_error(RefusedError("57P01", TOO_OLD))
                 return
             connection.settimeout(None)
             if kind == b"X":
@@ -85,7 +90,7 @@ class Session:
 
     def _serve(self, kind: bytes, body: bytes) -> None:
         if kind == b"Q":
-            self._query(wire.take_text(body)[0])
+            self._query(wire.read_cstring(body)[0])
         elif kind == b"S":
             self._sync()
         elif kind == b"H":
@@ -117,7 +122,7 @@ class Session:
             self._quietly(b"S", b"", b"Z")
         statements = split(sql)
         if not statements:
-            self._client.send(b"I")
+            self._client.queue_message(b"I")
         control = any(each.kind in (Kind.BEGIN, Kind.COMMIT, Kind.ROLLBACK) for each in statements)
         together = len(statements) > 1 and not control and self._backend.status == IDLE
         try:
@@ -137,11 +142,11 @@ class Session:
         self._transaction.before(statement)
         if statement.kind is Kind.COMMIT:
             self._transaction.adjudicate()
-        tag = self._answers(b"Q", text(self._wording(statement)), b"Z", statement)
+        tag = self._answers(b"Q", encode_cstring(self._wording(statement)), b"Z", statement)
         self._transaction.after(statement, tag, self._wording(statement))
         if alone:
             self._transaction.end_own(commit=True)
-        self._client.send(b"C", text(tag))
+        self._client.queue_message(b"C", encode_cstring(tag))
 
     # The extended protocol.
 
@@ -162,8 +167,8 @@ class Session:
             self._skipping = True
 
     def _parse(self, body: bytes) -> None:
-        name, start = wire.take_text(body)
-        sql, start = wire.take_text(body, start)
+        name, start = wire.read_cstring(body)
+        sql, start = wire.read_cstring(body, start)
         statements = split(sql)
         if len(statements) > 1:
             raise RefusedError("42601", "cannot insert multiple commands into a prepared statement")
@@ -171,19 +176,19 @@ class Session:
         check(statement)
         self._transaction.look_back(statement)
         self._prepare(name, statement, body[start:])
-        self._client.send(b"1")
+        self._client.queue_message(b"1")
 
     def _prepare(self, name: str, statement: Statement, types: bytes) -> None:
         """Prepare a statement on the server, with its present wording."""
         if not name or name in self._prepared:
-            self._quietly(b"C", b"S" + text(name or UNNAMED))
+            self._quietly(b"C", b"S" + encode_cstring(name or UNNAMED))
         wording = self._wording(statement)
-        self._quietly(b"P", text(name or UNNAMED) + text(wording) + types)
+        self._quietly(b"P", encode_cstring(name or UNNAMED) + encode_cstring(wording) + types)
         self._prepared[name] = Prepared(statement, types, wording, self._transaction.meaning)
 
     def _bind(self, body: bytes) -> None:
-        portal, start = wire.take_text(body)
-        name, rest = wire.take_text(body, start)
+        portal, start = wire.read_cstring(body)
+        name, rest = wire.read_cstring(body, start)
         prepared = self._prepared.get(name)
         statement = prepared.statement if prepared else EMPTY
         if prepared is not None:
@@ -195,10 +200,12 @@ class Session:
             if (self._wording(statement), self._transaction.meaning) != (prepared.sent, prepared.meaning):
                 self._prepare(name, statement, prepared.types)
         self._portals[portal] = statement
-        self._answers(b"B", text(portal) + text(name or UNNAMED) + body[rest:], b"2", EMPTY)
+        self._answers(
+            b"B", encode_cstring(portal) + encode_cstring(name or UNNAMED) + body[rest:], b"2", EMPTY
+        )
 
     def _execute(self, body: bytes) -> None:
-        statement = self._portals.get(wire.take_text(body)[0], EMPTY)
+        statement = self._portals.get(wire.read_cstring(body)[0], EMPTY)
         self._transaction.look_back(statement)
         tag = self._answers(b"E", body, b"C", statement)
         if statement.kind in (Kind.BEGIN, Kind.COMMIT, Kind.ROLLBACK):
@@ -206,7 +213,7 @@ class Session:
             self._quietly(b"S", b"", b"Z")
         self._transaction.after(statement, tag, self._wording(statement))
         if tag:
-            self._held = text(tag)
+            self._held = encode_cstring(tag)
         if not self._transaction.own:
             self._release()
 
@@ -224,7 +231,7 @@ class Session:
 
     def _release(self) -> None:
         if self._held:
-            self._client.send(b"C", self._held)
+            self._client.queue_message(b"C", self._held)
             self._held = b""
 
     # For both protocols.
@@ -250,12 +257,12 @@ class Session:
                 if last != b"Z":
                     raise refused
             elif answer == b"C":
-                tag = wire.take_text(content)[0]
+                tag = wire.read_cstring(content)[0]
             elif answer == b"G":
-                self._client.send(answer, content)
+                self._client.queue_message(answer, content)
                 self._copy_in()
             elif answer != b"Z":
-                self._client.send(answer, content)
+                self._client.queue_message(answer, content)
             if (
                 answer == last
                 or (last == b"C" and answer in (b"I", b"s"))
@@ -269,11 +276,11 @@ class Session:
     def _copy_in(self) -> None:
         self._client.flush()
         while True:
-            kind, body = self._client.read()
+            kind, body = self._client.read_message()
             if kind in (b"d", b"c", b"f"):
-                self._backend.channel.send(kind, body)
+                self._backend.channel.queue_message(kind, body)
             if kind in (b"c", b"f"):
-                self._backend.channel.send(b"H")
+                self._backend.channel.queue_message(b"H")
                 self._backend.channel.flush()
                 return
 
@@ -291,7 +298,7 @@ class Session:
     def _refuse(self, error: RefusedError) -> None:
         """Send an error to the client. Its block, or the relay's own, cannot go on."""
         said = self._transaction.judged(error)
-        self._client.send(b"E", said.content if isinstance(said, _ServerError) else said.packed())
+        self._client.queue_message(b"E", said.content if isinstance(said, _ServerError) else said.encode())
         if not isinstance(error, _ServerError):
             self._transaction.fail()
             self._transaction.end_own(commit=False)
@@ -304,7 +311,7 @@ class Session:
         self._transaction.end_own(commit=False)
 
     def _ready(self) -> None:
-        self._client.send(b"Z", self._backend.status)
+        self._client.queue_message(b"Z", self._backend.status)
         self._client.flush()
 
 
@@ -312,17 +319,19 @@ class _ServerError(RefusedError):
     """An error of the server, for the client."""
 
     def __init__(self, content: bytes) -> None:
-        said = wire.fields(content)
+        said = wire.parse_error_fields(content)
         if OURS in said.get("W", ""):
             # The position in the relay's own functions means nothing to the client.
-            content = wire.pack_fields({kind: value for kind, value in said.items() if kind not in "WFLRqp"})
+            content = wire.encode_error_fields(
+                {kind: value for kind, value in said.items() if kind not in "WFLRqp"}
+            )
         super().__init__(said.get("C", ""), said.get("M", ""), said.get("H", ""))
         self.content = content
 
 
 def _renamed(body: bytes) -> bytes:
     """Describe or Close, with the unnamed statement's name on the server."""
-    return b"S" + text(UNNAMED) if body == b"S\0" else body
+    return b"S" + encode_cstring(UNNAMED) if body == b"S\0" else body
 
 
 # CREATE INDEX ASYNC: it returns a job, which sys.jobs shows (FACTS 10.22).
@@ -357,7 +366,7 @@ class Behind:
     """The password of user `admin` on the server; no client ever sees it."""
 
 
-class Relay(Door):
+class Relay(PostgresListener):
     """`find` returns a host's cluster or raises RefusedError; `real` converts lab seconds to real ones; `relays`
     returns all relays of the lab.
     """
@@ -386,20 +395,20 @@ class Relay(Door):
         with self._lock:
             return list(self._outcomes.get(host, ()))
 
-    def serve(self, channel: Channel, host: str, options: dict[str, str]) -> None:
+    def serve_client(self, channel: Channel, host: str, options: dict[str, str]) -> None:
         """Log a client in, and pass on its statements."""
         user = options.pop("user", "")
         try:
             backend = self._login(channel, host, user, options)
         except RefusedError as error:
-            channel.refuse(error)
+            channel.send_fatal_error(error)
             return
         with closing(backend):
             self._converse(channel, backend, host)
 
     def _login(self, channel: Channel, host: str, user: str, options: dict[str, str]) -> Backend:
         behind = self._find(host)
-        check_token(ask_token(channel), host, self._region, user)
+        check_token(request_auth_token(channel), host, self._region, user)
         if user != ADMIN:
             raise RefusedError("28000", f'role "{user}" does not exist', "Connect as admin.")
         if (database := options.pop("database", "postgres")) != "postgres":
@@ -410,7 +419,7 @@ class Relay(Door):
 
     def _converse(self, channel: Channel, backend: Backend, host: str) -> None:
         key = secrets.token_bytes(8)
-        welcome(channel, backend.parameters, key)
+        send_login_success(channel, backend.parameters, key)
         began = monotonic()
         overtake = partial(self._overtake, backend.address)
         transaction = Transaction(backend, self._age_seconds, overtake, partial(self._note, host))
@@ -422,7 +431,7 @@ class Relay(Door):
         except (ClosedError, OSError):
             raise
         except Exception:
-            channel.refuse(RefusedError("XX000", FAILED))
+            channel.send_fatal_error(RefusedError("XX000", FAILED))
             raise
         finally:
             with self._lock:
@@ -445,7 +454,7 @@ class Relay(Door):
         with self._lock:
             self._outcomes.setdefault(host, deque(maxlen=OUTCOMES)).append(outcome)
 
-    def cancel(self, key: bytes) -> None:
+    def cancel_statement(self, key: bytes) -> None:
         with self._lock:
             running = self._running.get(key)
         if running is not None:

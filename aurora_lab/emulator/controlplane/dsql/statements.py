@@ -9,7 +9,7 @@ from enum import StrEnum
 from functools import cached_property
 
 from aurora_lab.emulator.controlplane.pgwire.messages import RefusedError
-from aurora_lab.emulator.controlplane.pgwire.tokens import Token, scan
+from aurora_lab.emulator.controlplane.pgwire.sql_lexer import Token, tokenize_sql
 from aurora_lab.emulator.controlplane.state.region_state import LOWER, random_id
 
 Name = tuple[str, ...]
@@ -93,7 +93,7 @@ class Statement:
             elif word != "update" or self._word(position - 1) in _NOT_A_WRITE:
                 continue
             after += self._word(after) == "only"
-            if after < len(self.tokens) and self.tokens[after].is_name:
+            if after < len(self.tokens) and self.tokens[after].is_identifier:
                 found.append(self._name_at(after))
         return tuple(found)
 
@@ -102,7 +102,7 @@ class Statement:
         starts = (
             position
             for position, token in enumerate(self.tokens)
-            if token.is_name and self._word(position - 1) != "."
+            if token.is_identifier and self._word(position - 1) != "."
         )
         return tuple(dict.fromkeys(self._name_at(position) for position in starts))
 
@@ -111,7 +111,7 @@ class Statement:
         wanted = set(private)
         text, done = [], 0
         for position, token in enumerate(self.tokens[:-2]):
-            if self.words[position + 1] != "." or not token.is_name or self._word(position - 1) == ".":
+            if self.words[position + 1] != "." or not token.is_identifier or self._word(position - 1) == ".":
                 continue
             if (token.value, self.tokens[position + 2].value) in wanted:
                 text += [self.text[done : token.start], "pg_temp"]
@@ -142,7 +142,7 @@ class Statement:
 
 def split(sql: str) -> list[Statement]:
     """The statements of a text, without the empty ones."""
-    return [_statement(sql, tokens) for tokens in _groups(scan(sql)) if tokens]
+    return [_statement(sql, tokens) for tokens in _groups(tokenize_sql(sql)) if tokens]
 
 
 def _groups(tokens: Iterable[Token]) -> Iterator[list[Token]]:

@@ -16,9 +16,14 @@ from time import monotonic
 from typing import TypeAlias, Union
 
 from aurora_lab.emulator.controlplane.dsql.statements import LOCKS, NOT_SUPPORTED, Kind, Name, Statement
-from aurora_lab.emulator.controlplane.pgwire.login import cancel, sign_in
-from aurora_lab.emulator.controlplane.pgwire.messages import ClosedError, RefusedError, rows, text
-from aurora_lab.emulator.controlplane.pgwire.tokens import Token
+from aurora_lab.emulator.controlplane.pgwire.login import open_session, send_cancel_request
+from aurora_lab.emulator.controlplane.pgwire.messages import (
+    ClosedError,
+    RefusedError,
+    encode_cstring,
+    read_data_rows,
+)
+from aurora_lab.emulator.controlplane.pgwire.sql_lexer import Token
 from aurora_lab.emulator.controlplane.state.clock import timestamp
 from aurora_lab.emulator.dataplane.connections import Address
 
@@ -410,7 +415,7 @@ def _word(part: Part) -> str:
 
 def _value(part: Part) -> str:
     """A name; empty for any other part."""
-    return part.value if isinstance(part, Token) and part.is_name else ""
+    return part.value if isinstance(part, Token) and part.is_identifier else ""
 
 
 # The relay's connection to the PostgreSQL server behind a cluster, on which it speaks the protocol itself.
@@ -431,7 +436,7 @@ class Backend:
             "options": f"{asked.get('options', '')} {ISOLATION}".strip(),
         }
         try:
-            self.channel, said = sign_in(address, startup, password, encrypted=False)
+            self.channel, said = open_session(address, startup, password, encrypted=False)
         except (ClosedError, OSError) as error:
             raise RefusedError("57P03", "the cluster is not accepting connections", str(error)) from error
         self.address, self._key = address, said[b"K"][0]
@@ -442,15 +447,15 @@ class Backend:
 
     def ask(self, kind: bytes, body: bytes = b"") -> None:
         """Send a message, and request the answer at once."""
-        self.channel.send(kind, body)
+        self.channel.queue_message(kind, body)
         if kind not in (b"Q", b"S"):
-            self.channel.send(b"H")
+            self.channel.queue_message(b"H")
         self.channel.flush()
 
     def read(self) -> tuple[bytes, bytes]:
         """The next message from the server. Raises ClosedError where it has ended."""
         try:
-            kind, body = self.channel.read()
+            kind, body = self.channel.read_message()
         except OSError as error:
             raise ClosedError from error
         if kind == b"Z":
@@ -459,15 +464,15 @@ class Backend:
 
     def run(self, sql: str) -> list[list[str | None]]:
         """Run a statement of the relay's own, and return its rows. Raises RefusedError."""
-        self.ask(b"Q", text(sql))
-        return [_row(body) for body in rows(self.read)]
+        self.ask(b"Q", encode_cstring(sql))
+        return [_row(body) for body in read_data_rows(self.read)]
 
     def cancel(self) -> None:
-        cancel(self.address, self._key)
+        send_cancel_request(self.address, self._key)
 
     def close(self) -> None:
         with suppress(OSError):
-            self.channel.send(b"X")
+            self.channel.queue_message(b"X")
             self.channel.flush()
         self.channel.connection.close()
 

@@ -9,7 +9,7 @@ from pathlib import Path
 from pkgutil import resolve_name
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from aurora_lab.emulator.controlplane.api.errors import bad_combination, bad_value
+from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combination, invalid_parameter_value
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 
 if TYPE_CHECKING:
@@ -103,13 +103,13 @@ class Engine(ABC):
         """The full version for a request. Raises InvalidParameterCombination if the region can't run it."""
         found = self.latest(engines, version) or version
         if found is None or found not in (offered := self.versions(engines)):
-            raise bad_combination(
+            raise invalid_parameter_combination(
                 f"Cannot find version {version} for {self.name}. This local region has {', '.join(offered)}."
             )
         try:
             return self._install(engines, found)
         except RuntimeUnavailableError as error:
-            raise bad_combination(str(error)) from error
+            raise invalid_parameter_combination(str(error)) from error
 
     @abstractmethod
     def _install(self, engines: Engines, version: str) -> str:
@@ -184,7 +184,7 @@ class Engine(ABC):
         """Check a request for a cluster or an instance. Raises InvalidParameterCombination."""
         for name, words in self.never.items():
             if asked.get(name):
-                raise bad_combination(words)
+                raise invalid_parameter_combination(words)
         for name in self.lacks:
             if asked.get(name):
                 self.require(name)
@@ -195,7 +195,7 @@ class Engine(ABC):
         Raises InvalidParameterCombination.
         """
         if reason := self.lacks.get(feature):
-            raise bad_combination(
+            raise invalid_parameter_combination(
                 f"{what or feature} is not offered by this local region for {self.name}: {reason}."
             )
 
@@ -203,7 +203,7 @@ class Engine(ABC):
         """Check the types of logs to export. Raises InvalidParameterCombination."""
         if unknown := [name for name in names if name not in self.log_types]:
             listed = ", ".join(f"'{name}'" for name in unknown)
-            raise bad_combination(
+            raise invalid_parameter_combination(
                 f"You cannot use the log types {listed} with engine version {self.name} {version}. "
                 "For supported log types, see the documentation."
             )
@@ -211,20 +211,20 @@ class Engine(ABC):
     def check_username(self, name: str) -> None:
         """Raises InvalidParameterValue. The API model has 1–16 characters; the guide allows 1–63 (FACTS 1.27)."""
         if not re.fullmatch(r"[A-Za-z][A-Za-z0-9_]{0,15}", name):
-            raise bad_value(
+            raise invalid_parameter_value(
                 f"Invalid master user name {name}: 1 to 16 letters, digits and underscores, a letter first."
             )
         if name.lower() in self.reserved_users or name.lower().startswith(self.reserved_prefixes):
-            raise bad_value(
+            raise invalid_parameter_value(
                 f"MasterUsername {name} cannot be used as it is a reserved word used by the engine"
             )
 
     def check_database(self, name: str) -> None:
         """Raises InvalidParameterValue."""
         if len(name) > self.longest_database or not re.fullmatch(r"[A-Za-z][A-Za-z0-9_]*", name):
-            raise bad_value(
+            raise invalid_parameter_value(
                 "DatabaseName must begin with a letter and contain only alphanumeric characters, at most "
                 f"{self.longest_database}: {name}"
             )
         if name.lower() in self.reserved_databases:
-            raise bad_value(f"Database name {name} cannot be used. It is a reserved word.")
+            raise invalid_parameter_value(f"Database name {name} cannot be used. It is a reserved word.")

@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from aurora_lab.emulator.controlplane.api.errors import bad_combination, bad_value
+from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combination, invalid_parameter_value
 from aurora_lab.emulator.controlplane.engines.engine import Engine, Lifecycle
 from aurora_lab.emulator.dataplane.layout import read_writer_id
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
@@ -137,7 +137,7 @@ FROM (
         try:
             configured_binaries()
         except RuntimeUnavailableError as error:
-            raise bad_combination(
+            raise invalid_parameter_combination(
                 f"{error}. Start the region with another {BIN_VARIABLE}, or without it: MySQL is then fetched."
             ) from error
         return version
@@ -169,7 +169,7 @@ FROM (
         limits = self.capacity(version)
         for name in ("MinCapacity", "MaxCapacity"):
             if not limits["MinCapacity"] <= scaling[name] <= limits["MaxCapacity"]:
-                raise bad_value(
+                raise invalid_parameter_value(
                     f"Serverless v2 {name} {scaling[name]:g} is not valid for engine version {version}, which has "
                     f"{limits['MinCapacity']:g} to {limits['MaxCapacity']:g} ACUs."
                 )

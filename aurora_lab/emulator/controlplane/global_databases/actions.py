@@ -83,7 +83,7 @@ def joining(region: RegionState, name: str, engine: str, asked: dict[str, Any]) 
     found = get_global(region, name)
     require_settled(found)
     if engine != found["Engine"]:
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             f"The engine of global cluster {name} is {found['Engine']}, not {engine}."
         )
     clusters = member_clusters(region, found)
@@ -95,7 +95,9 @@ def joining(region: RegionState, name: str, engine: str, asked: dict[str, Any]) 
         return found
     for parameter, words in NOT_ITS_OWN.items():
         if asked.get(parameter):
-            raise rules.bad_combination(f"Cannot specify {words} for cross region replication cluster")
+            raise rules.invalid_parameter_combination(
+                f"Cannot specify {words} for cross region replication cluster"
+            )
     if any(there is region for there, _ in clusters):
         raise aws_error(
             "InvalidGlobalClusterStateFault",
@@ -123,7 +125,7 @@ def joining(region: RegionState, name: str, engine: str, asked: dict[str, Any]) 
         asked["DatabaseName"] = primary["DatabaseName"]
     version = primary["EngineVersion"]
     if asked.get("EngineVersion") not in (None, version, major(version)):
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             f"The clusters of global cluster {name} have engine version {version}, not {asked['EngineVersion']}."
         )
     asked["EngineVersion"] = version
@@ -162,11 +164,11 @@ def removable_member(
     """Like `member_named`, for RemoveFromGlobalCluster: other clusters raise InvalidParameterValue."""
     arn = parse_arn(identifier)
     if arn is None:
-        raise rules.bad_value(f"Malformed db cluster arn {identifier}")
+        raise rules.invalid_parameter_value(f"Malformed db cluster arn {identifier}")
     there = region.regions.get(arn.region)
     cluster = there.store.get(CLUSTER, own_name(there, "cluster", identifier)) if there is not None else None
     if cluster is not None and global_of(region, cluster) != found:
-        raise rules.bad_value(
+        raise rules.invalid_parameter_value(
             f"{identifier} is not found in global cluster {found['GlobalClusterIdentifier']}"
         )
     return member_named(region, found, identifier)
@@ -311,7 +313,7 @@ class GlobalClusterActions(Actions):
         identifier = found["GlobalClusterIdentifier"]
         shown = show_global(region, found)
         if found["DeletionProtection"]:
-            raise rules.bad_combination(
+            raise rules.invalid_parameter_combination(
                 "Cannot delete protected Global Cluster, please disable deletion protection and try again."
             )
         if shown["GlobalClusterMembers"]:
@@ -331,19 +333,19 @@ def _from_cluster(region: RegionState, identifier: str, asked: dict[str, Any]) -
     """A global database's first cluster. Raises the same as `_source`, and InvalidParameterCombination."""
     for parameter, name in INHERITED.items():
         if asked[parameter] is not None:
-            raise rules.bad_combination(
+            raise rules.invalid_parameter_combination(
                 f"When creating global cluster from existing db cluster, value for {name} should not be "
                 "specified since it will be inherited from source cluster"
             )
     if parse_arn(identifier) is None:
-        raise rules.bad_value(f"Malformed db cluster arn {identifier}")
+        raise rules.invalid_parameter_value(f"Malformed db cluster arn {identifier}")
     return _source(region, identifier)
 
 
 def _check_alone(region: RegionState, asked: dict[str, Any]) -> None:
     """Check a global database without a cluster, which completes it later. Raises InvalidParameterValue."""
     if not asked["Engine"]:
-        raise rules.bad_value(
+        raise rules.invalid_parameter_value(
             "When creating standalone global cluster, value for engineName should be specified"
         )
     if asked["DatabaseName"]:
@@ -420,7 +422,9 @@ class GlobalRoleActions(Actions):
     ) -> dict[str, Any]:
         """With AllowDataLoss, the target opens with the data it has; else it switches over (FACTS 9.7)."""
         if AllowDataLoss is not None and Switchover is not None:
-            raise rules.bad_combination("AllowDataLoss and Switchover cannot be specified together.")
+            raise rules.invalid_parameter_combination(
+                "AllowDataLoss and Switchover cannot be specified together."
+            )
         return self._begin(GlobalClusterIdentifier, TargetDbClusterIdentifier, loss=bool(AllowDataLoss))
 
     def remove_from_global_cluster(

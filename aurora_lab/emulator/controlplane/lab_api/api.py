@@ -14,12 +14,12 @@ from urllib.parse import parse_qsl, unquote
 
 import psutil
 
-from aurora_lab.emulator.controlplane.api.codec.base import (
+from aurora_lab.emulator.controlplane.api.codec.wsgi import (
     HttpRequest,
     HttpResponse,
-    read_body,
-    read_head,
-    write,
+    read_request_body,
+    read_request_head,
+    send_response,
 )
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.autoscaling.keeper import cooldowns
@@ -34,7 +34,7 @@ from aurora_lab.emulator.controlplane.controllers.worker import Workers, worker_
 from aurora_lab.emulator.controlplane.dsql.clusters import DsqlClusters
 from aurora_lab.emulator.controlplane.global_databases.links import GlobalLagError, global_lag, set_global_lag
 from aurora_lab.emulator.controlplane.home import TOKEN_HEADER, fault_key
-from aurora_lab.emulator.controlplane.iam_authentication.keeper import expire_tokens
+from aurora_lab.emulator.controlplane.iam_authentication.token_validation import expire_tokens
 from aurora_lab.emulator.controlplane.lab_api.faults import FaultError, do_fault
 from aurora_lab.emulator.controlplane.lab_api.status import (
     LiveView,
@@ -81,9 +81,9 @@ class LabApi:
         self._live = LiveView(region)
 
     def __call__(self, environ: dict[str, Any], start_response: Callable[..., Any]) -> Iterable[bytes]:
-        request = read_head(environ)
+        request = read_request_head(environ)
         try:
-            status, answer = self._answer(replace(request, body=read_body(environ, LARGEST_BODY)))
+            status, answer = self._answer(replace(request, body=read_request_body(environ, LARGEST_BODY)))
         except LabError as error:
             status, answer = 400, {"error": str(error)}
         except (RuntimeUnavailableError, ServerStartError, ToolError) as error:
@@ -100,7 +100,7 @@ class LabApi:
             response = HttpResponse(status, answer, {"Content-Type": "application/x-pem-file"})
         else:
             response = HttpResponse(status, json.dumps(answer).encode(), {"Content-Type": "application/json"})
-        return write(response, start_response, head=request.method == "HEAD")
+        return send_response(response, start_response, is_head=request.method == "HEAD")
 
     def _answer(self, request: HttpRequest) -> tuple[int, Any]:
         path, query = unquote(request.path), dict(parse_qsl(request.query, keep_blank_values=True))
@@ -115,9 +115,9 @@ class LabApi:
                 # Guests may not look into the home.
                 region.home.ca_file.name: region.home.ca_file.read_bytes,
                 "names": lambda: {
-                    "names": region.router.addresses(),
-                    "doors": region.router.doors(),
-                    "redirects": region.router.redirects(),
+                    "names": region.router.ip_addresses(),
+                    "doors": region.router.socket_addresses(),
+                    "redirects": region.router.port_redirects(),
                 },
                 "live": self._live.look,
                 "events": self._region.store.events,
@@ -191,7 +191,7 @@ class LabApi:
             "clock": region.now(),
             "address": host,
             "port": port,
-            "memory_bytes": _memory(None) + (_memory(pump) if (pump := region.router.pump_pid) else 0),
+            "memory_bytes": _memory(None) + (_memory(pump) if (pump := region.router.forwarder_pid) else 0),
             "clusters": clusters_status(region, Measuring()),
             "databases": databases_status(region, Measuring()),
             "dsql": region.part(DsqlClusters).status(),

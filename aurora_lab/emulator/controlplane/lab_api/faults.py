@@ -7,7 +7,7 @@
                     `vanish`: killed, and its clients' connections stay open without an answer until `clear_fault`
     network         `cut` of a storage node, an AZ, an instance; of a Region: nothing passes to or from others
     region          all its AZs, its API and its DSQL endpoints; data on the way to other Regions is lost
-    dns             of a cluster: with `keep`, its names lead where they lead now, as for a client that
+    dns             of a cluster: with `pin_answers`, its names lead where they lead now, as for a client that
                     ignores the TTL
 
 A machine that hangs looks the same from outside as one that can't be reached: nothing comes in, nothing goes
@@ -122,9 +122,9 @@ def _on_names(region: RegionState, cluster: Cluster, action: str) -> None:
     identifier = cluster["DBClusterIdentifier"]
     names = [cluster_endpoint(identifier, *label), reader_endpoint(identifier, *label)]
     if action == KEEP:
-        region.front.resolver.keep(names)
+        region.front.resolver.pin_answers(names)
     else:
-        region.front.resolver.release(names)
+        region.front.resolver.unpin_answers(names)
 
 
 def _on_node(region: RegionState, cluster: Cluster, node: str, action: str) -> None:
@@ -201,10 +201,10 @@ def _on_instance(region: RegionState, instance: Instance, action: str) -> None:
     if action != UNDO and not worker.plane.is_running(server_of(instance)):
         raise FaultError(f"The server of {instance['DBInstanceIdentifier']} does not run.")
     if action == VANISH:
-        region.router.abandon(instance["DBInstanceIdentifier"])
+        region.router.blackhole(instance["DBInstanceIdentifier"])
         action = "kill"
     elif action == UNDO:
-        region.router.release(instance["DBInstanceIdentifier"])
+        region.router.end_blackhole(instance["DBInstanceIdentifier"])
     _do(worker, server_of(instance), action)
     worker.wake()
 

@@ -78,7 +78,7 @@ def figures(found: Measurement | None, running: bool, connections: int) -> dict[
 
 def leads_to(region: RegionState, name: str) -> list[str]:
     """The instances that a host name may lead to now, according to the authoritative name server."""
-    record = region.zone.find(name)
+    record = region.zone.find_record(name)
     return [target.instance for target in record.targets] if record is not None else []
 
 
@@ -301,7 +301,7 @@ class LiveView:
             "events": region.store.last_events(EVENTS),
             # Without those to deleted clusters, which the map doesn't show.
             "connections": region.journal.newest(
-                CONNECTIONS, lambda name: region.zone.find(name) is not None
+                CONNECTIONS, lambda name: region.zone.find_record(name) is not None
             ),
         }
 

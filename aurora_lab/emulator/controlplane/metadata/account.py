@@ -19,7 +19,7 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     is_database,
     source_of,
 )
-from aurora_lab.emulator.controlplane.state.common import QUOTAS, Filters, bad_value, no_filters
+from aurora_lab.emulator.controlplane.state.common import QUOTAS, Filters, invalid_parameter_value, no_filters
 from aurora_lab.emulator.controlplane.state.part import Actions
 from aurora_lab.emulator.controlplane.store import Document
 
@@ -46,7 +46,7 @@ class AccountActions(Actions):
         """The lab's other Regions, from which snapshots can be copied. Raises InvalidParameterValue."""
         no_filters(Filters)
         if RegionName is not None and not REGION_NAME.fullmatch(RegionName):
-            raise bad_value(f"{RegionName} is not a valid AWS Region name.")
+            raise invalid_parameter_value(f"{RegionName} is not a valid AWS Region name.")
         names = sorted(there.name for there in self.region.regions.all())
         return {
             "SourceRegions": [

@@ -16,7 +16,7 @@ from typing import Final
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.resources.documents import REGION
-from aurora_lab.emulator.controlplane.state.common import Filters, bad_combination, no_filters
+from aurora_lab.emulator.controlplane.state.common import Filters, invalid_parameter_combination, no_filters
 from aurora_lab.emulator.controlplane.state.part import Actions
 from aurora_lab.emulator.controlplane.store import Document
 
@@ -71,7 +71,7 @@ class CertificateActions(Actions):
     ) -> Document:
         """Set or reset new instances' authority. Raises CertificateNotFound, InvalidParameterCombination."""
         if (CertificateIdentifier is None) == (not RemoveCustomerOverride):
-            raise bad_combination(
+            raise invalid_parameter_combination(
                 "Either CertificateIdentifier or RemoveCustomerOverride must be specified, and not both."
             )
         store = self.region.store

@@ -16,10 +16,10 @@ from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTAN
 from aurora_lab.emulator.controlplane.state.common import (
     ENGINE,
     Filters,
-    bad_combination,
-    bad_value,
     family,
     filtered,
+    invalid_parameter_combination,
+    invalid_parameter_value,
     major,
     no_filters,
     zones,
@@ -54,7 +54,7 @@ def check_engine(engine: str) -> None:
         reason = (
             "is not offered by this local region" if engine in OTHER_ENGINES.split() else "does not exist"
         )
-        raise bad_value(f"Invalid DB engine: {engine} {reason}; use {' or '.join(AURORA)}.")
+        raise invalid_parameter_value(f"Invalid DB engine: {engine} {reason}; use {' or '.join(AURORA)}.")
 
 
 def offers(region: RegionState) -> list[tuple[Engine, str]]:
@@ -77,7 +77,7 @@ def versions_in_use(region: RegionState) -> set[str]:
 def check_same_engine(cluster: Cluster, engine: str) -> None:
     """Check that an instance's engine is its cluster's. Raises InvalidParameterCombination."""
     if engine != cluster["Engine"]:
-        raise bad_combination(
+        raise invalid_parameter_combination(
             f"The engine name requested for your DB instance ({engine}) doesn't match the engine name of your DB "
             f"cluster ({cluster['Engine']})."
         )
@@ -86,7 +86,7 @@ def check_same_engine(cluster: Cluster, engine: str) -> None:
 def check_same_version(cluster: Cluster, version: str | None) -> None:
     """Check that an instance's version is its cluster's. Raises InvalidParameterCombination."""
     if version not in (None, cluster["EngineVersion"], major(cluster["EngineVersion"])):
-        raise bad_combination(
+        raise invalid_parameter_combination(
             f"The engine version that you requested for your DB instance ({version}) does not match the engine version "
             f"of your DB cluster ({cluster['EngineVersion']})."
         )
@@ -168,7 +168,7 @@ class EngineActions(Actions):
         """The platform versions of Aurora, which both engines have (FACTS 5.4). Raises InvalidParameterValue."""
         no_filters(Filters)
         if Engine not in (None, *AURORA):
-            raise bad_value(f"Invalid DB engine: {Engine}")
+            raise invalid_parameter_value(f"Invalid DB engine: {Engine}")
         versions: list[Document] = [
             {
                 "ServerlessV2PlatformVersion": number,
@@ -321,7 +321,7 @@ def check_version_exists(engine: str, version: str | None) -> None:
         return
     found = VERSION.fullmatch(version)
     if found is None or int(found[1] or 0) > MOST_MINORS:
-        raise bad_combination(f"Cannot find version {version} for {engine}")
+        raise invalid_parameter_combination(f"Cannot find version {version} for {engine}")
 
 
 class OrderableActions(Actions):

@@ -5,7 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
 
-from aurora_lab.emulator.controlplane.state.common import Filters, bad_combination, bad_value, no_filters
+from aurora_lab.emulator.controlplane.state.common import (
+    Filters,
+    invalid_parameter_combination,
+    invalid_parameter_value,
+    no_filters,
+)
 from aurora_lab.emulator.controlplane.state.events import CATEGORIES
 from aurora_lab.emulator.controlplane.state.part import Actions
 from aurora_lab.emulator.controlplane.store import Document
@@ -36,7 +41,9 @@ class EventActions(Actions):
         """
         no_filters(Filters)
         if SourceIdentifier is not None and SourceType is None:
-            raise bad_combination("SourceType must be specified when SourceIdentifier is specified.")
+            raise invalid_parameter_combination(
+                "SourceType must be specified when SourceIdentifier is specified."
+            )
         start, end = self._interval(StartTime, EndTime, Duration)
         events = [
             {**{name: event[name] for name in SHOWN}, "Date": event["at"]}
@@ -54,7 +61,7 @@ class EventActions(Actions):
         """The categories of each source type of Aurora's. Raises InvalidParameterValue."""
         no_filters(Filters)
         if SourceType is not None and SourceType not in CATEGORIES:
-            raise bad_value(
+            raise invalid_parameter_value(
                 f"Invalid value {SourceType} for parameter SourceType: it must be one of "
                 f"{', '.join(sorted(CATEGORIES))}."
             )
@@ -70,14 +77,16 @@ class EventActions(Actions):
         self, start: datetime | str | None, end: datetime | str | None, minutes: int | None
     ) -> tuple[datetime, datetime]:
         if minutes is not None and minutes < 1:
-            raise bad_value(f"Invalid value {minutes} for parameter Duration: it must be at least 1 minute.")
+            raise invalid_parameter_value(
+                f"Invalid value {minutes} for parameter Duration: it must be at least 1 minute."
+            )
         now = _moment(self.region.now())
         last = _moment(end) if end is not None else now
         # The duration applies only without a start, and counts back from the end.
         length = min(timedelta(minutes=minutes), KEPT) if minutes is not None else DEFAULT_DURATION
         first = _moment(start) if start is not None else last - length
         if first > last:
-            raise bad_combination("StartTime must be earlier than EndTime.")
+            raise invalid_parameter_combination("StartTime must be earlier than EndTime.")
         return max(first, now - KEPT), last
 
 

@@ -18,10 +18,10 @@ from aurora_lab.emulator.controlplane.resources.shapes import OptionGroup, Tag
 from aurora_lab.emulator.controlplane.state.common import (
     QUOTAS,
     Filters,
-    bad_combination,
-    bad_value,
     find,
     identifier,
+    invalid_parameter_combination,
+    invalid_parameter_value,
     major,
     no_filters,
     own_name,
@@ -59,7 +59,7 @@ def option_group_for(region: RegionState, name: str | None) -> str | None:
         return None
     group = find_option_group(region, name)
     if group["EngineName"] != ENGINE:
-        raise bad_combination(
+        raise invalid_parameter_combination(
             f"The option group {group['OptionGroupName']} is of engine {group['EngineName']}: "
             f"it cannot be used for {ENGINE}."
         )
@@ -79,11 +79,17 @@ class OptionGroupActions(Actions):
         region = self.region
         name = identifier(OptionGroupName, "OptionGroupName", LONGEST_NAME)
         if EngineName != ENGINE:
-            raise bad_value(f"Invalid DB engine: {EngineName} has no option groups in this local region.")
+            raise invalid_parameter_value(
+                f"Invalid DB engine: {EngineName} has no option groups in this local region."
+            )
         if MajorEngineVersion not in map(major, region.engines.versions()):
-            raise bad_combination(f"Cannot find major version {MajorEngineVersion} for {EngineName}")
+            raise invalid_parameter_combination(
+                f"Cannot find major version {MajorEngineVersion} for {EngineName}"
+            )
         if not OptionGroupDescription.strip():
-            raise bad_value("The parameter OptionGroupDescription must be provided and must not be blank.")
+            raise invalid_parameter_value(
+                "The parameter OptionGroupDescription must be provided and must not be blank."
+            )
         group = _group(region, name, EngineName, MajorEngineVersion, OptionGroupDescription)
         with region.store.transaction():
             if region.store.get(OPTION_GROUP, name) is not None:
@@ -112,12 +118,14 @@ class OptionGroupActions(Actions):
         no_filters(Filters)
         if OptionGroupName is not None:
             if EngineName or MajorEngineVersion:
-                raise bad_combination(
+                raise invalid_parameter_combination(
                     "OptionGroupName cannot be used together with EngineName or MajorEngineVersion."
                 )
             return {"OptionGroupsList": [public(find_option_group(region, OptionGroupName))]}
         if MajorEngineVersion and not EngineName:
-            raise bad_combination("If MajorEngineVersion is specified, EngineName must be specified too.")
+            raise invalid_parameter_combination(
+                "If MajorEngineVersion is specified, EngineName must be specified too."
+            )
         names = {
             default_option_group(version, engine.name)
             for version in versions_in_use(region)

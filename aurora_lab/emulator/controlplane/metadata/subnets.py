@@ -19,8 +19,8 @@ from aurora_lab.emulator.controlplane.resources.shapes import DBSubnetGroup, Tag
 from aurora_lab.emulator.controlplane.state.common import (
     QUOTAS,
     Filters,
-    bad_value,
     find,
+    invalid_parameter_value,
     no_filters,
     public,
     zones,
@@ -161,7 +161,7 @@ def _user(region: RegionState, name: str) -> str | None:
 
 def _checked_name(name: str) -> str:
     if not NAME.fullmatch(name) or name.lower() == DEFAULT:
-        raise bad_value(
+        raise invalid_parameter_value(
             "The parameter DBSubnetGroupName must have at most 255 letters, digits, periods, underscores, spaces "
             "or hyphens, must begin with a letter and must not be 'default'."
         )

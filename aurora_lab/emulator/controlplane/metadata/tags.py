@@ -29,8 +29,8 @@ from aurora_lab.emulator.controlplane.resources.documents import (
 from aurora_lab.emulator.controlplane.resources.shapes import Tag
 from aurora_lab.emulator.controlplane.state.common import (
     Filters,
-    bad_value,
     family,
+    invalid_parameter_value,
     no_filters,
     own_name,
     parse_arn,
@@ -143,19 +143,23 @@ def _checked(tags: Sequence[Tag]) -> dict[str, str]:
     for tag in tags:
         key, value = tag.get("Key", ""), tag.get("Value", "")
         if not 1 <= len(key) <= LONGEST_KEY:
-            raise bad_value(f"A tag key must have from 1 to {LONGEST_KEY} characters: '{key}'.")
+            raise invalid_parameter_value(f"A tag key must have from 1 to {LONGEST_KEY} characters: '{key}'.")
         if len(value) > LONGEST_VALUE:
-            raise bad_value(f"A tag value must have at most {LONGEST_VALUE} characters (key '{key}').")
+            raise invalid_parameter_value(
+                f"A tag value must have at most {LONGEST_VALUE} characters (key '{key}')."
+            )
         for text in (key, value):
             if text.lower().startswith(RESERVED_PREFIXES):
-                raise bad_value(f"Tag keys and values cannot begin with 'aws:' or 'rds:': '{text}'.")
+                raise invalid_parameter_value(
+                    f"Tag keys and values cannot begin with 'aws:' or 'rds:': '{text}'."
+                )
             if not all(character in SIGNS or _is_word(character) for character in text):
-                raise bad_value(
+                raise invalid_parameter_value(
                     "A tag may contain letters, digits, white space and the signs _ . : / = + - @ only: "
                     f"'{text}'."
                 )
         if key in result:
-            raise bad_value(f"The tag key '{key}' is given more than once.")
+            raise invalid_parameter_value(f"The tag key '{key}' is given more than once.")
         result[key] = value
     return result
 
@@ -163,7 +167,7 @@ def _checked(tags: Sequence[Tag]) -> dict[str, str]:
 def _write(region: RegionState, arn: str, tags: Mapping[str, str]) -> None:
     """Store a resource's tags, even if none are left: the Resource Groups Tagging API still lists it."""
     if len(tags) > MOST_TAGS:
-        raise bad_value(f"A resource can have at most {MOST_TAGS} tags.")
+        raise invalid_parameter_value(f"A resource can have at most {MOST_TAGS} tags.")
     if _global_database(region, arn) is not None:
         store = region.regions.first.store
         with store.transaction():
@@ -178,7 +182,7 @@ def _existing(region: RegionState, arn: str) -> str:
     """The ARN in its stored form. Raises InvalidParameterValue, or its kind's not-found error."""
     kind, name = _parse(region, arn)
     if kind is None:
-        raise bad_value(f"Invalid resource name: {arn}")
+        raise invalid_parameter_value(f"Invalid resource name: {arn}")
     if not resource_exists(region, arn):
         raise aws_error(f"{NOT_FOUND.get(kind, kind)}NotFoundFault", f"{kind} not found: {name}")
     return arn.lower()

@@ -14,9 +14,10 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from typing import TYPE_CHECKING, Any, Final
 
-from aurora_lab.emulator.controlplane.api.codec.base import HttpResponse
-from aurora_lab.emulator.controlplane.api.errors import AwsError, not_implemented
-from aurora_lab.emulator.controlplane.api.server import Application, Fallback, Holds
+from aurora_lab.emulator.controlplane.api.application import ApiApplication, FallbackServices
+from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpResponse
+from aurora_lab.emulator.controlplane.api.errors import AwsError, not_implemented_error
+from aurora_lab.emulator.controlplane.api.long_polling import LongPollSlots
 from aurora_lab.emulator.controlplane.autoscaling.keeper import Alarm
 from aurora_lab.emulator.controlplane.home import ACCOUNT, DEFAULT_REGION
 from aurora_lab.emulator.controlplane.moto.rules import (
@@ -60,7 +61,7 @@ class MotoMount:
         *,
         before: Mapping[str, Callable[[Any], None]] | None = None,
         after: Mapping[str, Callable[[Any], None]] | None = None,
-        holds: Holds | None = None,
+        holds: LongPollSlots | None = None,
     ) -> None:
         """`metrics` and `alarms`: the region's own, which CloudWatch is given before it answers.
 
@@ -71,12 +72,12 @@ class MotoMount:
         self._metrics, self._account, self._region, self._alarms = metrics, account, region, alarms
         self._before, self._after = before or {}, after or {}
         self._shown: set[str] = set()
-        self._holds = holds or Holds()
+        self._holds = holds or LongPollSlots()
         self._lock: threading.Condition = beside._lock if beside is not None else threading.Condition()
         """Notified after each answer, so that requests waiting for a message check again."""
         self._apps: dict[str, WSGIApplication] = {}
 
-    def serves(self, service: str) -> bool:
+    def supports(self, service: str) -> bool:
         return service in SERVICES
 
     def respond(self, service: str, environ: WSGIEnvironment) -> HttpResponse:
@@ -87,7 +88,7 @@ class MotoMount:
             with self._ready(service) as app:
                 response = _call(app, environ)
         except NotImplementedError as error:
-            raise not_implemented(f"This operation of {service}") from error
+            raise not_implemented_error(f"This operation of {service}") from error
         except AssertionError as error:
             if not isinstance(error.__context__, botocore_model.OperationNotFoundError):
                 raise
@@ -218,13 +219,13 @@ def _call(app: WSGIApplication, environ: WSGIEnvironment) -> HttpResponse:
 
 def make_app(
     providers: Mapping[str, object],
-    fallback: Fallback | None = None,
+    fallback: FallbackServices | None = None,
     lab: WSGIApplication | None = None,
     *,
     region: str = DEFAULT_REGION,
     account: str = ACCOUNT,
     held_answers: int = 32,
-) -> Application:
+) -> ApiApplication:
     """The WSGI application for one region.
 
     `providers` has an object for each of the region's own services, by botocore's name: a method for each
@@ -233,6 +234,6 @@ def make_app(
     `lab` answers below `/_lab/`. `held_answers` is how many answers `hold` may keep at once; the HTTP server
     must have more threads than that.
     """
-    holds = Holds(held_answers)
+    holds = LongPollSlots(held_answers)
     fallback = fallback or MotoMount(holds=holds)
-    return Application(providers, fallback, lab, region=region, account=account, holds=holds)
+    return ApiApplication(providers, fallback, lab, region=region, account=account, long_poll_slots=holds)

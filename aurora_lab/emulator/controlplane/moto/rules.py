@@ -13,8 +13,8 @@ from contextlib import suppress
 from datetime import datetime
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.errors import not_implemented
-from aurora_lab.emulator.controlplane.api.server import LOOK_SECONDS, Holds
+from aurora_lab.emulator.controlplane.api.errors import not_implemented_error
+from aurora_lab.emulator.controlplane.api.long_polling import RECHECK_SECONDS, LongPollSlots
 from aurora_lab.models.metric_alarm import BEYOND, TREATMENTS
 
 STATISTICS = ("SampleCount", "Average", "Sum", "Minimum", "Maximum")
@@ -54,7 +54,7 @@ def correct_cloudwatch(backend: Any) -> None:
     def statistics(asked: dict[str, Any]) -> None:
         _check_period(asked["period"], (1, 5, 10, 20, 30), errors.InvalidParameterValue)
         if not asked["stats"]:
-            raise not_implemented("The parameter ExtendedStatistics of GetMetricStatistics")
+            raise not_implemented_error("The parameter ExtendedStatistics of GetMetricStatistics")
         begin, end = asked["start_time"], asked["end_time"]
         assert isinstance(begin, datetime)
         points = int((end - begin).total_seconds() / asked["period"])
@@ -70,7 +70,7 @@ def correct_cloudwatch(backend: Any) -> None:
         for query in asked["queries"]:
             # moto knows only one kind of expression: the name of another query.
             if query.get("Expression", query.get("Id")) not in names:
-                raise not_implemented(f"The expression {query['Expression']} of GetMetricData")
+                raise not_implemented_error(f"The expression {query['Expression']} of GetMetricData")
             if "MetricStat" in query:
                 _check_period(query["MetricStat"]["Period"], (1, 5, 10, 20, 30), errors.ValidationError)
                 _check_statistic(query["MetricStat"]["Stat"], errors.ValidationError)
@@ -83,7 +83,7 @@ def correct_cloudwatch(backend: Any) -> None:
     backend.put_metric_alarm = _with_state(backend, _after(alarm, backend.put_metric_alarm))
 
 
-def correct_sqs(backend: Any, lock: threading.Condition, holds: Holds) -> None:
+def correct_sqs(backend: Any, lock: threading.Condition, holds: LongPollSlots) -> None:
     """Make a long poll of SQS release moto's `lock` while it waits, so that others can send it a message.
 
     It is answered at once if too many polls wait already, and takes no message once its client has gone.
@@ -99,10 +99,10 @@ def correct_sqs(backend: Any, lock: threading.Condition, holds: Holds) -> None:
             return found
         deadline = time.monotonic() + wait_seconds_timeout
         has_gone = flask.request.environ.get("waitress.client_disconnected", lambda: False)
-        with holds.place() as granted:
+        with holds.try_acquire() as granted:
             while granted and not found and not holds.closed and (left := deadline - time.monotonic()) > 0:
                 # No notification comes for a message that was delayed, or received and not deleted.
-                lock.wait(min(left, LOOK_SECONDS))
+                lock.wait(min(left, RECHECK_SECONDS))
                 if has_gone():
                     break
                 found = at_once(queue_name, count, 0, *more, **named)
@@ -119,7 +119,7 @@ def correct_sns(backend: Any) -> None:
     @functools.wraps(subscribe)
     def subscribe_queue(topic_arn: str, endpoint: str, protocol: str) -> Any:
         if protocol != "sqs":
-            raise not_implemented(f"The protocol {protocol} of Subscribe (topics deliver to sqs only)")
+            raise not_implemented_error(f"The protocol {protocol} of Subscribe (topics deliver to sqs only)")
         subscription = subscribe(topic_arn, endpoint, protocol)
         deliver = type(subscription).publish
 
@@ -134,7 +134,7 @@ def correct_sns(backend: Any) -> None:
 
     def published(asked: dict[str, Any]) -> None:
         if asked.get("phone_number"):
-            raise not_implemented("The parameter PhoneNumber of Publish")
+            raise not_implemented_error("The parameter PhoneNumber of Publish")
 
     backend.subscribe = subscribe_queue
     backend.publish = _after(published, backend.publish)
@@ -178,13 +178,13 @@ def _check_alarm(asked: dict[str, Any], error: type[Exception]) -> None:
         ("extended_statistic", "The parameter ExtendedStatistic of PutMetricAlarm"),
     ):
         if asked.get(name):
-            raise not_implemented(what)
+            raise not_implemented_error(what)
     for name in ("namespace", "metric_name", "statistic", "period", "threshold"):
         if asked.get(name) is None:
             title = "".join(map(str.capitalize, name.split("_")))
             raise error(f"The parameter {title} is required for an alarm on a metric.")
     if asked["comparison_operator"] not in BEYOND:
-        raise not_implemented(f"The comparison {asked['comparison_operator']} of an alarm")
+        raise not_implemented_error(f"The comparison {asked['comparison_operator']} of an alarm")
     _check_period(asked["period"], (10, 20, 30), error)
     periods, needed = asked["evaluation_periods"], asked.get("datapoints_to_alarm")
     if periods < 1 or not 1 <= (needed or periods) <= periods:
@@ -196,12 +196,12 @@ def _check_alarm(asked: dict[str, Any], error: type[Exception]) -> None:
     for actions in ("alarm_actions", "ok_actions", "insufficient_data_actions"):
         for arn in asked.get(actions) or ():
             if not arn.startswith("arn:aws:sns:"):
-                raise not_implemented(f"The action {arn} (alarms act by SNS topics only)")
+                raise not_implemented_error(f"The action {arn} (alarms act by SNS topics only)")
 
 
 def _check_statistic(name: str, error: type[Exception]) -> None:
     if EXTENDED.fullmatch(name):
-        raise not_implemented(f"The statistic {name} of GetMetricData")
+        raise not_implemented_error(f"The statistic {name} of GetMetricData")
     if name not in STATISTICS:
         raise error(f"The value {name} for parameter Stat is not supported.")
 

@@ -26,7 +26,13 @@ from aurora_lab.emulator.controlplane.parameters.groups import (
 )
 from aurora_lab.emulator.controlplane.resources.documents import TAGS, changes_of
 from aurora_lab.emulator.controlplane.resources.shapes import Tag
-from aurora_lab.emulator.controlplane.state.common import Filters, bad_value, filtered, no_filters, public
+from aurora_lab.emulator.controlplane.state.common import (
+    Filters,
+    filtered,
+    invalid_parameter_value,
+    no_filters,
+    public,
+)
 from aurora_lab.emulator.controlplane.state.events import notify
 from aurora_lab.emulator.controlplane.state.part import Actions
 from aurora_lab.emulator.controlplane.store import Document
@@ -166,7 +172,9 @@ class ParameterActions(Actions):
         self, kind: GroupKind, name: str, source: str | None, filters: Filters | None
     ) -> Document:
         if source is not None and source not in SOURCES:
-            raise bad_value(f"Invalid value {source} for parameter Source: {' | '.join(SOURCES)}")
+            raise invalid_parameter_value(
+                f"Invalid value {source} for parameter Source: {' | '.join(SOURCES)}"
+            )
         shapes = _named(parameter_shapes(self.region, kind, find_group(self.region, kind, name)), filters)
         return {"Parameters": [item for item in shapes if source in (None, item["Source"])]}
 
@@ -175,7 +183,7 @@ class ParameterActions(Actions):
     ) -> Document:
         found = find_group(self.region, kind, source)
         if is_default(kind.name(found)):
-            raise bad_value(
+            raise invalid_parameter_value(
                 f"You can't copy a default {kind.store_kind}: {kind.name(found)}. Create a new one, "
                 "which takes its values from the defaults."
             )

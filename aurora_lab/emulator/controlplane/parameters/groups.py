@@ -29,11 +29,11 @@ from aurora_lab.emulator.controlplane.resources.documents import (
 from aurora_lab.emulator.controlplane.resources.shapes import Tag
 from aurora_lab.emulator.controlplane.state.common import (
     QUOTAS,
-    bad_combination,
-    bad_value,
     family,
     find,
     identifier,
+    invalid_parameter_combination,
+    invalid_parameter_value,
     own_name,
 )
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
@@ -96,7 +96,7 @@ def families(kind: GroupKind, versions: Iterable[str]) -> dict[str, str]:
 def check_family(region: RegionState, kind: GroupKind, name: str) -> str:
     """The family's stored name. Raises InvalidParameterValue if this region cannot run the family."""
     if name.lower() not in families(kind, _all_versions(region)):
-        raise bad_value(f"ParameterGroupFamily {name} is not a valid parameter group family")
+        raise invalid_parameter_value(f"ParameterGroupFamily {name} is not a valid parameter group family")
     return name.lower()
 
 
@@ -154,7 +154,7 @@ def find_own_group(region: RegionState, kind: GroupKind, name: str) -> Parameter
     """A group that a user made. Raises DBParameterGroupNotFound, InvalidParameterValue for a default group."""
     document = find_group(region, kind, name)
     if is_default(kind.name(document)):
-        raise bad_value("Cannot modify a default parameter group.")
+        raise invalid_parameter_value("Cannot modify a default parameter group.")
     return document
 
 
@@ -169,7 +169,7 @@ def create_group(
     changes: Document,
 ) -> ParameterGroup:
     if not description.strip():
-        raise bad_value("The parameter Description must be provided and must not be blank.")
+        raise invalid_parameter_value("The parameter Description must be provided and must not be blank.")
     stored = identifier(name, kind.name_field, LONGEST_NAME)
     with region.store.transaction():
         if region.store.get(kind.store_kind, stored) is not None:
@@ -219,10 +219,12 @@ def modify(region: RegionState, kind: GroupKind, name: str, asked: Sequence[Mapp
     document = find_group(region, kind, name)
     known = _check_names(_known(region, kind, document), asked)
     if not asked:
-        raise bad_value("The parameter Parameters must be provided and must not be empty.")
+        raise invalid_parameter_value("The parameter Parameters must be provided and must not be empty.")
     for item in asked:
         if not item.get("ParameterValue"):
-            raise bad_value(f"The parameter {item['ParameterName']} must have a ParameterValue.")
+            raise invalid_parameter_value(
+                f"The parameter {item['ParameterName']} must have a ParameterValue."
+            )
         known[item["ParameterName"]].check(item["ParameterValue"])
     values = group_values(region.store, kind.store_kind, kind.name(document), None)
     values |= {item["ParameterName"]: item["ParameterValue"] for item in asked}
@@ -244,12 +246,14 @@ def reset(
     """Remove the user's values for the named parameters, or for all. Raises the same errors as `modify`."""
     document = find_own_group(region, kind, name)
     if asked and everything:
-        raise bad_combination("ResetAllParameters and Parameters cannot be specified together.")
+        raise invalid_parameter_combination("ResetAllParameters and Parameters cannot be specified together.")
     if asked:
         _check_names(_known(region, kind, document), asked)
         wanted = {item["ParameterName"]: (None, _method(item)) for item in asked}
     elif everything is False or (everything is None and kind.is_cluster):
-        raise bad_combination("Either ResetAllParameters or a list of Parameters must be specified.")
+        raise invalid_parameter_combination(
+            "Either ResetAllParameters or a list of Parameters must be specified."
+        )
     else:
         # A dynamic parameter takes its default back at once, a static one at the next reboot (API).
         known = _known(region, kind, document)
@@ -267,24 +271,26 @@ def _known(region: RegionState, kind: GroupKind, document: ParameterGroup) -> di
 
 def _check_names(known: dict[str, Parameter], asked: Sequence[Mapping[str, Any]]) -> dict[str, Parameter]:
     if len(asked) > MOST_PARAMETERS_A_CALL:
-        raise bad_value(
+        raise invalid_parameter_value(
             f"At most {MOST_PARAMETERS_A_CALL} parameters can be modified in one request, not {len(asked)}."
         )
     for item in asked:
         name = item.get("ParameterName")
         if not name:
-            raise bad_value("The parameter ParameterName must be provided and must not be blank.")
+            raise invalid_parameter_value(
+                "The parameter ParameterName must be provided and must not be blank."
+            )
         if name not in known:
-            raise bad_value(f"Could not find parameter with name: {name}")
+            raise invalid_parameter_value(f"Could not find parameter with name: {name}")
         if name in KEPT_BY_THE_LAB:
-            raise bad_value(
+            raise invalid_parameter_value(
                 f"The parameter {name} cannot be modified. AWS lets you; here the region's own replication and "
                 "endpoints stand on it."
             )
         if not known[name].modifiable:
-            raise bad_value(f"The parameter {name} cannot be modified.")
+            raise invalid_parameter_value(f"The parameter {name} cannot be modified.")
         if known[name].static and _method(item) == "immediate":
-            raise bad_combination("cannot use immediate apply method for static parameter")
+            raise invalid_parameter_combination("cannot use immediate apply method for static parameter")
     return known
 
 
@@ -292,7 +298,7 @@ def _check_protocols(values: Mapping[str, str]) -> None:
     """Servers don't start with a lowest TLS version above the highest. Raises InvalidParameterCombination."""
     low, high = (values.get(f"ssl_{end}_protocol_version", "") for end in ("min", "max"))
     if high and (low or ENGINE_DEFAULTS["ssl_min_protocol_version"]).lower() > high.lower():
-        raise bad_combination(
+        raise invalid_parameter_combination(
             f"ssl_max_protocol_version {high} is below ssl_min_protocol_version "
             f"{low or ENGINE_DEFAULTS['ssl_min_protocol_version']}: set both."
         )
@@ -303,7 +309,7 @@ def check_case_stays(region: RegionState, cluster: Cluster, wanted: str | None) 
     name, group = cluster["DBClusterIdentifier"], cluster["DBClusterParameterGroup"]
     has = group_values(region.store, CLUSTER_PARAMETERS, group, None).get(LOWER_CASE, "0")
     if (wanted or "0") != has and members_of(region.store, name):
-        raise bad_combination(
+        raise invalid_parameter_combination(
             f"The parameter value for {LOWER_CASE} can't be changed for the DB cluster {name}, which has {has}. "
             "Set it in the group of a new cluster, before you create its first instance."
         )
@@ -311,7 +317,9 @@ def check_case_stays(region: RegionState, cluster: Cluster, wanted: str | None) 
 
 def _method(item: Mapping[str, Any]) -> str:
     if item.get("ApplyMethod") is None:
-        raise bad_value(f"The parameter ApplyMethod of {item['ParameterName']} must be provided.")
+        raise invalid_parameter_value(
+            f"The parameter ApplyMethod of {item['ParameterName']} must be provided."
+        )
     return str(item["ApplyMethod"])
 
 

@@ -13,7 +13,7 @@ from typing import Final
 from zoneinfo import ZoneInfo
 
 from aurora_lab.emulator.controlplane.parameters.aurora import CLUSTER
-from aurora_lab.emulator.controlplane.state.common import bad_value
+from aurora_lab.emulator.controlplane.state.common import invalid_parameter_value
 from aurora_lab.emulator.controlplane.store import Document
 
 BOOLEANS: Final[Mapping[str, str]] = {
@@ -98,7 +98,7 @@ class Parameter:
         """Raises AwsError InvalidParameterValue if the parameter cannot have this value."""
         if not self._takes(value):
             allowed = f" allowed values are: {self.allowed}" if self.allowed else ""
-            raise bad_value(f"Invalid parameter value: {value} for: {self.name}{allowed}")
+            raise invalid_parameter_value(f"Invalid parameter value: {value} for: {self.name}{allowed}")
 
     def _takes(self, value: str) -> bool:
         if len(value) > LONGEST_VALUE or any(ord(character) < ord(" ") for character in value):

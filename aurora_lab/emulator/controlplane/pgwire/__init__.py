@@ -1,1 +1,1 @@
-"""PostgreSQL's own protocol, for the relays and proxies between clients and servers."""
+"""PostgreSQL's wire protocol, for the listeners and proxies between clients and servers."""

@@ -1,4 +1,4 @@
-"""PostgreSQL's messages on a socket: a byte for the kind, the length, the body."""
+"""Reads and writes PostgreSQL protocol messages. Each has a type byte (its kind), a length and a body."""
 
 from __future__ import annotations
 
@@ -6,10 +6,10 @@ import socket
 import struct
 from collections.abc import Callable, Mapping
 
-PIECE = 64 * 1024
-LONGEST = 1 << 30
-"""The maximum bytes of a message, as in PostgreSQL."""
-_HEAD = struct.Struct("!cI")
+RECV_BYTES = 64 * 1024
+MAX_MESSAGE_BYTES = 1 << 30
+"""The same limit as in PostgreSQL."""
+_HEADER = struct.Struct("!cI")
 
 
 class ClosedError(Exception):
@@ -17,7 +17,7 @@ class ClosedError(Exception):
 
 
 class RefusedError(Exception):
-    """A statement or a connection is refused: the fields of PostgreSQL's ErrorResponse."""
+    """A statement or a connection is refused. The attributes are the fields of PostgreSQL's ErrorResponse."""
 
     def __init__(self, sqlstate: str, message: str, hint: str = "", detail: str = "") -> None:
         super().__init__(message)
@@ -26,112 +26,110 @@ class RefusedError(Exception):
         self.hint = hint
         self.detail = detail
 
-    def packed(self, severity: str = "ERROR") -> bytes:
-        """The body of an ErrorResponse."""
-        said = {"S": severity, "V": severity, "C": self.sqlstate, "M": self.message}
-        return pack_fields({**said, "D": self.detail, "H": self.hint})
+    def encode(self, severity: str = "ERROR") -> bytes:
+        """Return the body of an ErrorResponse."""
+        required = {"S": severity, "V": severity, "C": self.sqlstate, "M": self.message}
+        return encode_error_fields({**required, "D": self.detail, "H": self.hint})
 
 
 class Channel:
-    """A connection to a client or a server. Messages to send are kept until `flush`."""
+    """A buffered connection to a client or a server. Outgoing messages are queued until `flush`."""
 
     def __init__(self, connection: socket.socket) -> None:
         self.connection = connection
-        self.opening = b""
+        self.startup_packet = b""
         """A client's first packet, with its user, database and settings."""
-        self.is_direct = False
-        """Whether the client began with TLS, without asking first."""
-        self._in = bytearray()
-        self._out = bytearray()
+        self.is_direct_tls = False
+        """Whether the client began TLS without an SSLRequest."""
+        self._input = bytearray()
+        self._output = bytearray()
 
-    def read(self) -> tuple[bytes, bytes]:
-        """The next message: its kind and its body. Raises ClosedError, TimeoutError, OSError."""
-        kind, length = _HEAD.unpack(self.exactly(_HEAD.size))
-        if not 4 <= length <= LONGEST:
+    def read_message(self) -> tuple[bytes, bytes]:
+        """Return the next message's kind and body. Raise ClosedError, TimeoutError or OSError."""
+        kind, length = _HEADER.unpack(self.read_exactly(_HEADER.size))
+        if not 4 <= length <= MAX_MESSAGE_BYTES:
             raise ClosedError
-        return kind, self.exactly(length - 4)
+        return kind, self.read_exactly(length - 4)
 
-    def exactly(self, count: int) -> bytes:
-        """The next `count` bytes."""
-        while len(self._in) < count:
-            piece = self.connection.recv(max(PIECE, min(count - len(self._in), 1 << 20)))
-            if not piece:
+    def read_exactly(self, count: int) -> bytes:
+        while len(self._input) < count:
+            chunk = self.connection.recv(max(RECV_BYTES, min(count - len(self._input), 1 << 20)))
+            if not chunk:
                 raise ClosedError
-            self._in += piece
-        found = bytes(self._in[:count])
-        del self._in[:count]
-        return found
+            self._input += chunk
+        data = bytes(self._input[:count])
+        del self._input[:count]
+        return data
 
-    def put_back(self, data: bytes) -> None:
-        """Let the next call read `data` again."""
-        self._in[:0] = data
+    def unread(self, data: bytes) -> None:
+        """Put `data` back, so that the next read returns it again."""
+        self._input[:0] = data
 
-    def rest(self) -> bytes:
-        """The bytes that were received and not read yet."""
-        found = bytes(self._in)
-        self._in.clear()
-        return found
+    def take_buffered(self) -> bytes:
+        """Remove and return the bytes that were received but not yet read."""
+        data = bytes(self._input)
+        self._input.clear()
+        return data
 
-    def send(self, kind: bytes, body: bytes = b"") -> None:
-        """Add a message to those that `flush` sends."""
-        self._out += _HEAD.pack(kind, len(body) + 4) + body
-        if len(self._out) > PIECE * 4:
+    def queue_message(self, kind: bytes, body: bytes = b"") -> None:
+        """Queue a message for `flush`. A long queue is flushed at once."""
+        self._output += _HEADER.pack(kind, len(body) + 4) + body
+        if len(self._output) > RECV_BYTES * 4:
             self.flush()
 
     def flush(self) -> None:
-        if self._out:
-            self.connection.sendall(self._out)
-            self._out.clear()
+        if self._output:
+            self.connection.sendall(self._output)
+            self._output.clear()
 
-    def refuse(self, why: RefusedError) -> None:
-        """Send the last message of a connection: the error that ends it."""
-        self.send(b"E", why.packed("FATAL"))
+    def send_fatal_error(self, error: RefusedError) -> None:
+        """Send the FATAL error that ends the connection."""
+        self.queue_message(b"E", error.encode("FATAL"))
         self.flush()
 
 
-def text(value: str) -> bytes:
+def encode_cstring(value: str) -> bytes:
     return value.encode() + b"\0"
 
 
-def take_text(body: bytes, start: int = 0) -> tuple[str, int]:
-    """The string that begins at `start`, and the position after it."""
+def read_cstring(body: bytes, start: int = 0) -> tuple[str, int]:
+    """Return the NUL-terminated string at `start`, and the offset after it."""
     end = body.index(b"\0", start)
     return body[start:end].decode("utf-8", "replace"), end + 1
 
 
-def pack_fields(fields: Mapping[str, str]) -> bytes:
-    """The fields that are not empty, in a message's format."""
-    return b"".join(kind.encode() + text(value) for kind, value in fields.items() if value) + b"\0"
+def encode_error_fields(fields: Mapping[str, str]) -> bytes:
+    """Encode the non-empty fields as the body of an ErrorResponse or a NoticeResponse."""
+    return b"".join(kind.encode() + encode_cstring(value) for kind, value in fields.items() if value) + b"\0"
 
 
-def fields(body: bytes) -> dict[str, str]:
-    """The fields of an ErrorResponse or a NoticeResponse."""
-    found = {}
+def parse_error_fields(body: bytes) -> dict[str, str]:
+    """Return the fields of an ErrorResponse or a NoticeResponse, by their one-letter codes."""
+    values = {}
     position = 0
     while position < len(body) and body[position]:
         kind = chr(body[position])
-        found[kind], position = take_text(body, position + 1)
-    return found
+        values[kind], position = read_cstring(body, position + 1)
+    return values
 
 
-def refusal(body: bytes) -> RefusedError:
-    """The error in an ErrorResponse."""
-    found = fields(body)
-    return RefusedError(*(found.get(field, "") for field in "CMHD"))
+def parse_error_response(body: bytes) -> RefusedError:
+    values = parse_error_fields(body)
+    return RefusedError(*(values.get(field, "") for field in "CMHD"))
 
 
-def rows(read: Callable[[], tuple[bytes, bytes]]) -> list[bytes]:
-    """Read the answer to a query to its end, and return the bodies of its rows. Raises RefusedError."""
-    found: list[bytes] = []
-    refused = None
+def read_data_rows(read: Callable[[], tuple[bytes, bytes]]) -> list[bytes]:
+    """Read a query's response up to ReadyForQuery, and return the DataRow bodies. Raise RefusedError."""
+    bodies: list[bytes] = []
+    error = None
     while True:
         kind, body = read()
         if kind == b"D":
-            found.append(body)
+            bodies.append(body)
         elif kind == b"E":
-            refused = refusal(body)
+            error = parse_error_response(body)
         elif kind == b"Z":
             break
-    if refused is not None:
-        raise refused
-    return found
+    if error is not None:
+        raise error
+    return bodies

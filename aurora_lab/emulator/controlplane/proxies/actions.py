@@ -6,15 +6,15 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.dispatch import RequestRules
 from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
 from aurora_lab.emulator.controlplane.clusters.documents import SECURITY_GROUP, get_cluster
 from aurora_lab.emulator.controlplane.clusters.instance_actions import get_instance
 from aurora_lab.emulator.controlplane.engines.known import engine_of
 from aurora_lab.emulator.controlplane.managed_passwords import BadSecretError, NoSecretError, login_in
 from aurora_lab.emulator.controlplane.metadata.subnets import vpc_of_subnets
 from aurora_lab.emulator.controlplane.metadata.tags import tags_at_creation
-from aurora_lab.emulator.controlplane.pgwire.login import sign_in
+from aurora_lab.emulator.controlplane.pgwire.login import open_session
 from aurora_lab.emulator.controlplane.pgwire.messages import ClosedError, RefusedError
 from aurora_lab.emulator.controlplane.proxies.documents import (
     DELETED,
@@ -51,9 +51,9 @@ from aurora_lab.emulator.controlplane.resources.documents import (
 from aurora_lab.emulator.controlplane.resources.shapes import DBProxyEndpoint, UserAuthConfigInfo
 from aurora_lab.emulator.controlplane.security_groups.rules import from_proxy, why_not_reached
 from aurora_lab.emulator.controlplane.state.common import (
-    bad_combination,
-    bad_value,
     identifier,
+    invalid_parameter_combination,
+    invalid_parameter_value,
     no_filters,
     public,
 )
@@ -76,8 +76,8 @@ class ProxyActions(Actions):
         """Create a proxy, without a target."""
         region, name = self.region, identifier(DBProxyName, "DBProxyName")
         if EngineFamily != FAMILY:
-            raise bad_value(f"The engine family of this local region is {FAMILY} alone.")
-        CREATE.check(unusual(asked))
+            raise invalid_parameter_value(f"The engine family of this local region is {FAMILY} alone.")
+        CREATE.reject_unsupported(unusual(asked))
         resource, now = f"prx-{random_id(17, LOWER)}", region.now()
         proxy: Proxy = {
             "DBProxyName": name,
@@ -119,7 +119,7 @@ class ProxyActions(Actions):
     def modify_db_proxy(self, *, DBProxyName: str, **asked: Any) -> dict[str, Any]:
         """Change a proxy. A new name changes its endpoint."""
         region = self.region
-        MODIFY.check(unusual(asked))
+        MODIFY.reject_unsupported(unusual(asked))
         with region.store.transaction():
             proxy = find_proxy(region, DBProxyName)
             require_available(proxy)
@@ -160,7 +160,7 @@ class ProxyActions(Actions):
     ) -> dict[str, Any]:
         """Create a further endpoint for a proxy, such as a read-only one."""
         region, name = self.region, identifier(DBProxyEndpointName, "DBProxyEndpointName")
-        CREATE_ENDPOINT.check(unusual(asked))
+        CREATE_ENDPOINT.reject_unsupported(unusual(asked))
         resource = f"prx-endpoint-{random_id(17, LOWER)}"
         with region.store.transaction():
             proxy = find_proxy(region, DBProxyName)
@@ -179,7 +179,7 @@ class ProxyActions(Actions):
                 "VpcId": vpc_of_subnets(region, VpcSubnetIds),
                 "VpcSecurityGroupIds": list(asked.get("VpcSecurityGroupIds") or [SECURITY_GROUP]),
                 "VpcSubnetIds": list(VpcSubnetIds),
-                "Endpoint": proxy_endpoint(name, region.dns_id, region.name, own=True),
+                "Endpoint": proxy_endpoint(name, region.dns_id, region.name, additional=True),
                 "CreatedDate": region.now(),
                 "TargetRole": asked.get("TargetRole") or "READ_WRITE",
                 "IsDefault": False,
@@ -222,7 +222,7 @@ class ProxyActions(Actions):
             if name != old:
                 _check_new_endpoint_name(region, name)
                 endpoint["DBProxyEndpointName"] = name
-                endpoint["Endpoint"] = proxy_endpoint(name, region.dns_id, region.name, own=True)
+                endpoint["Endpoint"] = proxy_endpoint(name, region.dns_id, region.name, additional=True)
             put_endpoint(region, endpoint)
             tell(region, find_proxy(region, endpoint["DBProxyName"]), ENDPOINT_MODIFIED, name)
         region.part(Proxies).changed()
@@ -266,21 +266,21 @@ def _forget(region: RegionState, kind: str, arn: str) -> None:
 
 def _checked_idle(seconds: int | None) -> int:
     if seconds is not None and seconds not in IDLE_SECONDS:
-        raise bad_value(f"IdleClientTimeout must be from 1 to {IDLE_SECONDS[-1]} seconds.")
+        raise invalid_parameter_value(f"IdleClientTimeout must be from 1 to {IDLE_SECONDS[-1]} seconds.")
     return DEFAULT_IDLE_SECONDS if seconds is None else seconds
 
 
 def _checked_auth(asked: Sequence[dict[str, Any]] | None) -> list[UserAuthConfigInfo]:
     if not asked:
-        raise bad_combination("Specify Auth, with a secret for each database user.")
+        raise invalid_parameter_combination("Specify Auth, with a secret for each database user.")
     found: list[UserAuthConfigInfo] = []
     for each in asked:
         if each.get("IAMAuth") not in (None, "DISABLED", "REQUIRED"):
-            raise bad_value("IAMAuth is DISABLED or REQUIRED: ENABLED is for SQL Server.")
+            raise invalid_parameter_value("IAMAuth is DISABLED or REQUIRED: ENABLED is for SQL Server.")
         if each.get("ClientPasswordAuthType") not in (None, SCRAM):
-            raise bad_value(f"ClientPasswordAuthType is {SCRAM} in this local region.")
+            raise invalid_parameter_value(f"ClientPasswordAuthType is {SCRAM} in this local region.")
         if not each.get("SecretArn"):
-            raise bad_combination("Each Auth needs the SecretArn of its user.")
+            raise invalid_parameter_combination("Each Auth needs the SecretArn of its user.")
         own: Any = {"AuthScheme": "SECRETS", "IAMAuth": "DISABLED", "ClientPasswordAuthType": SCRAM}
         found.append(own | each)
     return found
@@ -297,7 +297,7 @@ USUAL = {"DefaultAuthScheme": "NONE", "EndpointNetworkType": "IPV4", "TargetConn
 """Values that change nothing: Terraform sends back the values that it has read."""
 CREATE = RequestRules(
     "CreateDBProxy",
-    done="Auth DBProxyName EngineFamily IdleClientTimeout RequireTLS VpcSecurityGroupIds",
+    applied="Auth DBProxyName EngineFamily IdleClientTimeout RequireTLS VpcSecurityGroupIds",
     # Every pinned session is logged, even without debug logging.
     recorded="DebugLogging RoleArn Tags VpcSubnetIds",
     refused={
@@ -308,28 +308,28 @@ CREATE = RequestRules(
 )
 MODIFY = RequestRules(
     "ModifyDBProxy",
-    done="Auth DBProxyName IdleClientTimeout NewDBProxyName RequireTLS SecurityGroups",
+    applied="Auth DBProxyName IdleClientTimeout NewDBProxyName RequireTLS SecurityGroups",
     recorded="DebugLogging RoleArn",
     refused={"DefaultAuthScheme": TOKENS},
 )
 CREATE_ENDPOINT = RequestRules(
     "CreateDBProxyEndpoint",
-    done="DBProxyEndpointName DBProxyName TargetRole VpcSecurityGroupIds",
+    applied="DBProxyEndpointName DBProxyName TargetRole VpcSecurityGroupIds",
     recorded="Tags VpcSubnetIds",
     refused={"EndpointNetworkType": _NETWORK},
 )
 MODIFY_ENDPOINT = RequestRules(
-    "ModifyDBProxyEndpoint", done="DBProxyEndpointName NewDBProxyEndpointName VpcSecurityGroupIds"
+    "ModifyDBProxyEndpoint", applied="DBProxyEndpointName NewDBProxyEndpointName VpcSecurityGroupIds"
 )
 MODIFY_GROUP = RequestRules(
     "ModifyDBProxyTargetGroup",
-    done="ConnectionPoolConfig DBProxyName TargetGroupName",
+    applied="ConnectionPoolConfig DBProxyName TargetGroupName",
     refused={"NewName": "a proxy's one target group is called default"},
 )
 
 
 def unusual(asked: Mapping[str, Any]) -> dict[str, Any]:
-    """The parameters that request something unusual; for `RequestRules.check`."""
+    """The parameters that request something unusual; for `RequestRules.reject_unsupported`."""
     return {name: value for name, value in asked.items() if name not in USUAL or value != USUAL[name]}
 
 
@@ -405,7 +405,7 @@ def _logins(region: RegionState, proxy: Proxy) -> Iterator[tuple[str, str]]:
 
 def _refusal(address: tuple[str, int], user: str, password: str) -> dict[str, str]:
     try:
-        channel, _ = sign_in(address, {"user": user, "database": "postgres"}, password)
+        channel, _ = open_session(address, {"user": user, "database": "postgres"}, password)
     except RefusedError as refused:
         reason = "AUTH_FAILURE" if refused.sqlstate.startswith(AUTH_FAILURE) else "CONNECTION_FAILED"
         return {"Reason": reason, "Description": refused.message}
@@ -432,7 +432,7 @@ class TargetActions(Actions):
         check_group(TargetGroupName)
         named = [*(DBInstanceIdentifiers or ()), *(DBClusterIdentifiers or ())]
         if len(named) != 1:
-            raise bad_combination("Specify one DB cluster, or one DB instance.")
+            raise invalid_parameter_combination("Specify one DB cluster, or one DB instance.")
         with region.store.transaction():
             proxy = find_proxy(region, DBProxyName)
             target = get_cluster(region, named[0]) if DBClusterIdentifiers else _database(region, named[0])

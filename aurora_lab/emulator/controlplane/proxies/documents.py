@@ -21,7 +21,11 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     members_of,
 )
 from aurora_lab.emulator.controlplane.resources.shapes import DBProxyEndpoint
-from aurora_lab.emulator.controlplane.state.common import bad_combination, bad_value, public
+from aurora_lab.emulator.controlplane.state.common import (
+    invalid_parameter_combination,
+    invalid_parameter_value,
+    public,
+)
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import picked
 
@@ -143,7 +147,9 @@ def behind(region: RegionState, proxy: Proxy) -> tuple[Cluster | None, list[Inst
 
 def checked_pool(before: dict[str, Any], asked: dict[str, Any]) -> dict[str, Any]:
     if "MaxIdleConnectionsPercent" in asked and "MaxConnectionsPercent" not in asked:
-        raise bad_combination("MaxIdleConnectionsPercent also needs a value for MaxConnectionsPercent.")
+        raise invalid_parameter_combination(
+            "MaxIdleConnectionsPercent also needs a value for MaxConnectionsPercent."
+        )
     found = {**before, **asked}
     if "MaxConnectionsPercent" in asked and "MaxIdleConnectionsPercent" not in asked:
         found["MaxIdleConnectionsPercent"] = asked["MaxConnectionsPercent"] // 2
@@ -154,9 +160,11 @@ def checked_pool(before: dict[str, Any], asked: dict[str, Any]) -> dict[str, Any
     )
     for name, least, most in limits:
         if not least <= found[name] <= most:
-            raise bad_value(f"{name} must be between {least} and {most}, not {found[name]}.")
+            raise invalid_parameter_value(f"{name} must be between {least} and {most}, not {found[name]}.")
     if found["SessionPinningFilters"]:
-        raise bad_combination("SessionPinningFilters are not supported for the engine family POSTGRESQL.")
+        raise invalid_parameter_combination(
+            "SessionPinningFilters are not supported for the engine family POSTGRESQL."
+        )
     return found
 
 

@@ -11,8 +11,12 @@ from concurrent.futures import Future
 from dataclasses import dataclass
 from pathlib import Path
 
-from aurora_lab.emulator.controlplane.pgwire.door import Door
-from aurora_lab.emulator.controlplane.pgwire.login import ask_token, check_password, welcome
+from aurora_lab.emulator.controlplane.pgwire.listener import PostgresListener
+from aurora_lab.emulator.controlplane.pgwire.login import (
+    request_auth_token,
+    send_login_success,
+    verify_scram_password,
+)
 from aurora_lab.emulator.controlplane.pgwire.messages import Channel, RefusedError
 from aurora_lab.emulator.controlplane.proxies.pool import Login, Pool
 from aurora_lab.emulator.controlplane.proxies.session import Session
@@ -57,10 +61,10 @@ class Entrance:
     pinned: Callable[[str, str], None]
 
 
-class ProxyDoor(Door):
+class ProxyDoor(PostgresListener):
     """`find(host)` returns the entrance for a host name, or raises RefusedError."""
 
-    takes_plain = True
+    allows_plaintext = True
 
     def __init__(self, certificate: Path, key: Path, find: Callable[[str], Entrance]) -> None:
         self._find = find
@@ -70,12 +74,12 @@ class ProxyDoor(Door):
         threading.Thread(target=self._run, name="rds proxy: sessions", daemon=True).start()
         super().__init__("rds proxy", certificate, key)
 
-    def serve(self, channel: Channel, host: str, options: dict[str, str]) -> None:
+    def serve_client(self, channel: Channel, host: str, options: dict[str, str]) -> None:
         """Log a client in, and start its session."""
         try:
             entrance, login, parameters = self._log_in(channel, host, options)
         except RefusedError as refused:
-            channel.refuse(refused)
+            channel.send_fatal_error(refused)
             return
         key = secrets.token_bytes(8)
         over: Future[bytes] = Future()
@@ -85,7 +89,7 @@ class ProxyDoor(Door):
             self._running[key] = session, entrance.idle_seconds
             session.begin()
 
-        welcome(channel, parameters, key)
+        send_login_success(channel, parameters, key)
         if self._closed:
             return
         self.loop.call_soon_threadsafe(begin)
@@ -115,7 +119,7 @@ class ProxyDoor(Door):
         self.loop.run_forever()
         self.loop.close()
 
-    def cancel(self, key: bytes) -> None:
+    def cancel_statement(self, key: bytes) -> None:
         """Does nothing: a proxy ignores cancel requests (UG `rds-proxy`, limitations)."""
 
     def _log_in(
@@ -139,8 +143,8 @@ class ProxyDoor(Door):
         if known.by_token and is_plain:
             raise RefusedError("28000", NO_TOKEN)
         if not known.by_token:
-            check_password(channel, user, known.password)
-        elif hint := entrance.why_not(ask_token(channel), user):
+            verify_scram_password(channel, user, known.password)
+        elif hint := entrance.why_not(request_auth_token(channel), user):
             raise RefusedError(
                 "28P01",
                 f"The IAM authentication failed for the role {user}. Check the IAM token for this role and try again.",
@@ -153,9 +157,9 @@ class ProxyDoor(Door):
 
 def _not_supported(channel: Channel, options: Mapping[str, str]) -> str:
     """What a client requests that a proxy doesn't support (UG `rds-proxy.troubleshooting`); or empty."""
-    if channel.opening[4:8] != VERSION_3_0:
+    if channel.startup_packet[4:8] != VERSION_3_0:
         return "supports only version 3.0 of the PostgreSQL messaging protocol"
-    if channel.is_direct:
+    if channel.is_direct_tls:
         return "doesn't support direct SSL negotiation mode"
     if options.get("options"):
         return "currently doesn't support command-line options"

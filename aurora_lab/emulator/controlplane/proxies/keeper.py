@@ -13,7 +13,10 @@ from datetime import UTC, datetime
 from time import monotonic
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
-from aurora_lab.emulator.controlplane.iam_authentication.keeper import place_in, why_not
+from aurora_lab.emulator.controlplane.iam_authentication.token_validation import (
+    build_token_audience,
+    token_rejection_reason,
+)
 from aurora_lab.emulator.controlplane.managed_passwords import BadSecretError, NoSecretError, login_in
 from aurora_lab.emulator.controlplane.pgwire.messages import RefusedError
 from aurora_lab.emulator.controlplane.proxies.documents import (
@@ -136,7 +139,7 @@ class Proxies(WatchingPart):
             pool, door = self._pools.pop(proxy, None), self._door
         if door is not None:
             for host in hosts:
-                door.hang_up(host)
+                door.disconnect_clients(host)
         if pool is not None:
             pool.loop.call_soon_threadsafe(pool.close)
 
@@ -225,12 +228,12 @@ class Proxies(WatchingPart):
         def pinned(reason: str, sql: str) -> None:
             self._log(name, PINNED.format(reason=reason, sql=" ".join(sql.split())[:200]))
 
-        place = place_in(self.region, lambda named: named == host)
+        place = build_token_audience(self.region, lambda named: named == host)
         return Entrance(
             self._pool(proxy),
             read_only,
             lambda user: self._credentials(key, user),
-            lambda token, user: why_not(token, user, place),
+            lambda token, user: token_rejection_reason(token, user, place),
             proxy["RequireTLS"],
             idle_seconds,
             pinned,
@@ -322,7 +325,7 @@ class Proxies(WatchingPart):
         pool, door = self._pool(proxy), self._door
         counted, pool.counters = pool.counters, Counters()
         hosts = [proxy["Endpoint"], *(item["Endpoint"] for item in endpoints_of(self.region, proxy))]
-        clients = sum(door.clients(host) for host in hosts) if door is not None else 0
+        clients = sum(door.count_clients(host) for host in hosts) if door is not None else 0
         values: dict[str, Any] = {
             "ClientConnections": clients,
             "DatabaseConnections": pool.open,

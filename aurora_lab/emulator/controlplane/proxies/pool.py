@@ -15,8 +15,14 @@ from dataclasses import dataclass, field
 from time import monotonic
 from typing import Protocol
 
-from aurora_lab.emulator.controlplane.pgwire.login import CONNECT_SECONDS, sign_in
-from aurora_lab.emulator.controlplane.pgwire.messages import LONGEST, ClosedError, RefusedError, rows, text
+from aurora_lab.emulator.controlplane.pgwire.login import CONNECT_TIMEOUT_SECONDS, open_session
+from aurora_lab.emulator.controlplane.pgwire.messages import (
+    MAX_MESSAGE_BYTES,
+    ClosedError,
+    RefusedError,
+    encode_cstring,
+    read_data_rows,
+)
 from aurora_lab.emulator.dataplane.connections import Address
 
 RETRY_SECONDS = 0.05
@@ -114,7 +120,7 @@ class Pool:
             self.give_back(server)
 
         self.loop.call_soon_threadsafe(self.borrow, login, take, found.set_exception)
-        return found.result(self._limits().borrow_seconds + CONNECT_SECONDS)
+        return found.result(self._limits().borrow_seconds + CONNECT_TIMEOUT_SECONDS)
 
     def give_up(self, waiter: Waiter) -> None:
         if waiter in self._waiting:
@@ -314,7 +320,7 @@ class Link:
         self._needed = HEAD.size
         if len(rest) >= HEAD.size:
             length = HEAD.unpack_from(rest)[1]
-            if not 4 <= length <= LONGEST:
+            if not 4 <= length <= MAX_MESSAGE_BYTES:
                 raise ClosedError
             self._needed = 1 + length
         self._kept += rest
@@ -414,7 +420,7 @@ class Server:
         self.first_query: str | None = first_query
         """None if no other client may have the connection."""
         startup = {"user": login.user, "database": login.database, **dict(login.settings)}
-        channel, said = sign_in(address, startup, login.password)
+        channel, said = open_session(address, startup, login.password)
         self.parameters = said.get(b"S", [])
         self._connection = channel.connection
         self.status = IDLE
@@ -426,9 +432,9 @@ class Server:
         self.user: User | None = None
         if first_query:
             try:
-                channel.send(b"Q", text(first_query))
+                channel.queue_message(b"Q", encode_cstring(first_query))
                 channel.flush()
-                rows(channel.read)
+                read_data_rows(channel.read_message)
             except BaseException:
                 self._connection.close()
                 raise

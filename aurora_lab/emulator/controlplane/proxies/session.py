@@ -21,7 +21,7 @@ from itertools import pairwise
 from time import monotonic
 
 from aurora_lab.emulator.controlplane.pgwire.messages import Channel, ClosedError, RefusedError
-from aurora_lab.emulator.controlplane.pgwire.tokens import Token, scan
+from aurora_lab.emulator.controlplane.pgwire.sql_lexer import Token, tokenize_sql
 from aurora_lab.emulator.controlplane.proxies.pool import FAILED, HEAD, Link, Login, Pool, Server, Waiter
 
 LOST = "The connection to the database was lost. What was sent since the last commit may be undone."
@@ -56,7 +56,7 @@ class Session:
         self._skipping = False
         self._over = False
         self._used = monotonic()
-        self._client = Link(pool.loop, channel.connection, self._heard, channel.rest())
+        self._client = Link(pool.loop, channel.connection, self._heard, channel.take_buffered())
 
     def begin(self) -> None:
         """Serve the messages that arrived with the login."""
@@ -410,7 +410,7 @@ def message_of(kind: int, body: bytes) -> bytes:
 
 def error_message(error: RefusedError, severity: str = "ERROR") -> bytes:
     """The message that a client gets instead of an answer."""
-    return message_of(ERROR, error.packed(severity))
+    return message_of(ERROR, error.encode(severity))
 
 
 # The statements that pin a client to its database connection (UG `rds-proxy-pinning`, PostgreSQL).
@@ -434,7 +434,7 @@ def pins(sql: str) -> str:
     """The reason why a statement pins its session; empty if it doesn't."""
     if len(sql.encode()) > LONGEST:
         return "The statement is longer than 16 KB."
-    tokens = list(scan(sql)) if SUSPECT.search(sql) else []
+    tokens = list(tokenize_sql(sql)) if SUSPECT.search(sql) else []
     begins = [tokens[0], *(later for sign, later in pairwise(tokens) if sign.value == ";")] if tokens else []
     for place, token in enumerate(tokens):
         if token in begins and (reason := _of_statement(tokens[place : place + 4])):

@@ -12,10 +12,10 @@ from typing import Any, Final
 
 from botocore.model import OperationModel
 
-from aurora_lab.emulator.controlplane.api.dispatch import method_name
+from aurora_lab.emulator.controlplane.api.dispatch import provider_method_name
 from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.long_polling import long_poll
 from aurora_lab.emulator.controlplane.api.models import service_model
-from aurora_lab.emulator.controlplane.api.server import hold
 from aurora_lab.emulator.controlplane.clusters.backtracks import BacktrackActions
 from aurora_lab.emulator.controlplane.clusters.deletion import ClusterDeletionActions
 from aurora_lab.emulator.controlplane.clusters.documents import get_cluster
@@ -72,7 +72,7 @@ class SharedOperations(Actions):
                 if wanted in ("", item["DBInstanceIdentifier"])
             )
 
-        hold(settled, region.changed, HOLD_SECONDS)
+        long_poll(settled, region.changed, HOLD_SECONDS)
         found = InstanceActions(region).describe_db_instances(**asked)["DBInstances"]
         return {"DBInstances": [completed(region, item) if is_database(item) else item for item in found]}
 
@@ -128,12 +128,12 @@ def with_empty_lists(provider: type) -> type:
     """The provider, with an added method for each list operation that it lacks."""
     model = service_model("rds")
     for name in model.operation_names:
-        if name.startswith("Describe") and not hasattr(provider, method_name(name)):
+        if name.startswith("Describe") and not hasattr(provider, provider_method_name(name)):
             operation = model.operation_model(name)
             output: Any = operation.output_shape
             lists = [each for each, shape in output.members.items() if shape.type_name == "list"]
             if len(lists) == 1:
-                setattr(provider, method_name(name), _method(operation, lists[0]))
+                setattr(provider, provider_method_name(name), _method(operation, lists[0]))
     return provider
 
 
@@ -154,7 +154,7 @@ def _method(operation: OperationModel, items: str) -> Callable[..., Document]:
             FINDERS[name](self.region, value)
         return {items: []}
 
-    method.__name__ = method_name(operation.name)
+    method.__name__ = provider_method_name(operation.name)
     method.__doc__ = "Nobody can have any here."
     method.__signature__ = Signature(  # type: ignore[attr-defined]
         [

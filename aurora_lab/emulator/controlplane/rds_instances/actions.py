@@ -39,7 +39,7 @@ class DatabaseActions(ModificationActions):
         """Create a database with its own storage; with MultiAZ, also a standby (FACTS 4.1, 4.6)."""
         region = self.region
         asked["DBInstanceClass"] = DBInstanceClass
-        request_rules.CREATE.check(asked)
+        request_rules.CREATE.reject_unsupported(asked)
         identifier = checked_name(DBInstanceIdentifier, "DBInstanceIdentifier")
         check_creation(region, asked)
         wanted = documents.new_storage(asked)
@@ -54,15 +54,15 @@ class DatabaseActions(ModificationActions):
     ) -> dict[str, Any]:
         """Create an asynchronous, readable copy of an instance (FACTS 4.5)."""
         region = self.region
-        request_rules.REPLICATE.check(asked)
+        request_rules.REPLICATE.reject_unsupported(asked)
         identifier = checked_name(DBInstanceIdentifier, "DBInstanceIdentifier")
         check_values(region, asked)
         if not SourceDBInstanceIdentifier:
-            raise rules.bad_value("The parameter SourceDBInstanceIdentifier must be provided.")
+            raise rules.invalid_parameter_value("The parameter SourceDBInstanceIdentifier must be provided.")
         source = get_instance(region, SourceDBInstanceIdentifier)
         name = source["DBInstanceIdentifier"]
         if not is_database(source):
-            raise rules.bad_combination(
+            raise rules.invalid_parameter_combination(
                 f"{name} is a member of an Aurora cluster: add a reader with create-db-instance instead."
             )
         if source_of(source) is not None:
@@ -82,12 +82,12 @@ class DatabaseActions(ModificationActions):
             )
         group = source["DBParameterGroups"][0]["DBParameterGroupName"]
         if str(asked.get("DBParameterGroupName") or group).lower() != group:
-            raise rules.bad_combination(
+            raise rules.invalid_parameter_combination(
                 "A parameter group can't be specified during Read Replica creation for the following DB engine: "
                 "postgres"
             )
         if asked.get("KmsKeyId") and not source["StorageEncrypted"]:
-            raise rules.bad_combination(
+            raise rules.invalid_parameter_combination(
                 "You cannot create an encrypted Read Replica from an unencrypted DB instance."
             )
         name_key(region, asked)
@@ -111,7 +111,7 @@ class DatabaseActions(ModificationActions):
     ) -> dict[str, Any]:
         """Make a read replica independent, with the data that it has received so far."""
         region = self.region
-        request_rules.PROMOTE.check(more)
+        request_rules.PROMOTE.reject_unsupported(more)
         check_values(region, {"BackupRetentionPeriod": BackupRetentionPeriod})
         window = {"PreferredBackupWindow": PreferredBackupWindow} if PreferredBackupWindow else {}
 
@@ -143,19 +143,19 @@ class DatabaseActions(ModificationActions):
         def deleted(instance: Instance) -> None:
             check_not_deleting(instance)
             if instance["DeletionProtection"]:
-                raise rules.bad_combination(
+                raise rules.invalid_parameter_combination(
                     "Cannot delete protected DB Instance, please disable deletion protection and try again."
                 )
             if SkipFinalSnapshot and FinalDBSnapshotIdentifier:
-                raise rules.bad_combination(
+                raise rules.invalid_parameter_combination(
                     "FinalDBSnapshotIdentifier cannot be specified when SkipFinalSnapshot is true."
                 )
             if source_of(instance) is not None and FinalDBSnapshotIdentifier:
-                raise rules.bad_combination(
+                raise rules.invalid_parameter_combination(
                     "FinalDBSnapshotIdentifier can not be specified when deleting a replica instance."
                 )
             if not SkipFinalSnapshot and not FinalDBSnapshotIdentifier:
-                raise rules.bad_combination(
+                raise rules.invalid_parameter_combination(
                     "FinalDBSnapshotIdentifier is required unless SkipFinalSnapshot is specified."
                 )
             if FinalDBSnapshotIdentifier:
@@ -176,7 +176,7 @@ class DatabaseActions(ModificationActions):
             require(region, instance, "available")
             identifier = instance["DBInstanceIdentifier"]
             if ForceFailover and not instance["MultiAZ"]:
-                raise rules.bad_combination(
+                raise rules.invalid_parameter_combination(
                     f"Cannot force failover: {identifier} is not a Multi-AZ DB instance."
                 )
             if ForceFailover and not instance["_lab"]["synchronous"]:
@@ -196,7 +196,7 @@ class DatabaseActions(ModificationActions):
     ) -> dict[str, Any]:
         """Stop an instance without replicas that isn't one, maybe after a snapshot; its storage stays."""
         region = self.region
-        request_rules.STOP.check(more)
+        request_rules.STOP.reject_unsupported(more)
 
         def stopped(instance: Instance) -> None:
             _require_own(instance, "stopping")
@@ -214,7 +214,7 @@ class DatabaseActions(ModificationActions):
         return change(region, DBInstanceIdentifier, stopped)
 
     def start_db_instance(self, *, DBInstanceIdentifier: str, **more: Any) -> dict[str, Any]:
-        request_rules.START.check(more)
+        request_rules.START.reject_unsupported(more)
 
         def started(instance: Instance) -> None:
             _require_own(instance, "starting")
@@ -233,7 +233,7 @@ class DatabaseActions(ModificationActions):
 def _require_own(instance: Instance, what: str) -> None:
     """Refuse an action that Aurora only has for whole clusters."""
     if not is_database(instance):
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             f"{instance['Engine']} DB instances are not eligible for {what}: "
             f"use {what.removesuffix('ping').removesuffix('ing')}-db-cluster."
         )

@@ -246,13 +246,15 @@ PASSWORD_LENGTH = range(8, 129)
 def check_creation(region: RegionState, asked: dict[str, Any]) -> None:
     """Raises AwsError for an instance that can't be created."""
     if asked.get("DBClusterIdentifier"):
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             "The engine name requested for your DB Instance (postgres) doesn't match the engine name of your "
             "DB Cluster (aurora-postgresql)."
         )
     for name in ("MasterUsername", "MasterUserPassword", "AllocatedStorage"):
         if not asked.get(name):
-            raise rules.bad_value(f"The parameter {name} must be provided and must not be blank.")
+            raise rules.invalid_parameter_value(
+                f"The parameter {name} must be provided and must not be blank."
+            )
     ENGINES[ENGINE].check_username(asked["MasterUsername"])
     if asked.get("DBName"):
         ENGINES[ENGINE].check_database(asked["DBName"])
@@ -264,7 +266,7 @@ def check_values(region: RegionState, asked: Mapping[str, Any]) -> None:
     """The checks that creating an instance, changing it and making a replica share. Raises AwsError."""
     size = asked.get("DBInstanceClass")
     if size is not None and size not in DATABASE_CLASSES:
-        raise rules.bad_value(
+        raise rules.invalid_parameter_value(
             f"Invalid DB Instance class: {size}. describe-orderable-db-instance-options lists those there are."
         )
     if (password := asked.get("MasterUserPassword")) is not None:
@@ -275,7 +277,9 @@ def check_values(region: RegionState, asked: Mapping[str, Any]) -> None:
     rules.check_range("PromotionTier", asked.get("PromotionTier"), rules.TIERS)
     _check_places(region, asked)
     if asked.get("LicenseModel") not in (None, "postgresql-license"):
-        raise rules.bad_combination("RDS for PostgreSQL has one license model: postgresql-license.")
+        raise rules.invalid_parameter_combination(
+            "RDS for PostgreSQL has one license model: postgresql-license."
+        )
     rules.check_lifecycle(asked.get("EngineLifecycleSupport"))
     authority = asked.get("CACertificateIdentifier")
     if authority is not None and authority not in AUTHORITY_NAMES:
@@ -289,11 +293,13 @@ def _check_places(region: RegionState, asked: Mapping[str, Any]) -> None:
     """Check the AZ and the network."""
     zone = asked.get("AvailabilityZone")
     if zone is not None and asked.get("MultiAZ"):
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             "Requesting a specific availability zone is not valid for Multi-AZ instances."
         )
     if zone is not None and zone not in zones(region.name):
-        raise rules.bad_value(f"Invalid availability zone {zone}: there are {', '.join(zones(region.name))}.")
+        raise rules.invalid_parameter_value(
+            f"Invalid availability zone {zone}: there are {', '.join(zones(region.name))}."
+        )
     if asked.get("DBSubnetGroupName"):
         subnet_group(region, asked["DBSubnetGroupName"])
     if asked.get("NetworkType") not in (None, "IPV4"):
@@ -313,7 +319,7 @@ def parameter_group(region: RegionState, version: str, name: str | None = None) 
     wanted = family(version, ENGINE)
     group = find_group(region, INSTANCE_GROUP, name or f"default.{wanted}")
     if group["DBParameterGroupFamily"] != wanted:
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             f"The Parameter Group {group['DBParameterGroupName']} with DBParameterGroupFamily "
             f"{group['DBParameterGroupFamily']} cannot be used for this instance. Please use a Parameter Group with "
             f"DBParameterGroupFamily {wanted}"
@@ -347,7 +353,7 @@ def windows(asked: Mapping[str, Any], before: Mapping[str, Any] | None = None) -
     found = {name: str(value).lower() for name in WINDOWS if (value := asked.get(name) or old.get(name))}
     if len(found) == len(WINDOWS):
         if (backup or maintenance) and overlap(*(found[name] for name in WINDOWS)):
-            raise rules.bad_value("The backup window and maintenance window must not overlap.")
+            raise rules.invalid_parameter_value("The backup window and maintenance window must not overlap.")
         return found
     for name in WINDOWS:
         if name not in found:
@@ -408,9 +414,9 @@ def new_storage(asked: Mapping[str, Any], before: Mapping[str, Any] | None = Non
     kind = asked.get("StorageType") or old.get("StorageType") or ("io1" if asked.get("Iops") else "gp3")
     size = asked.get("AllocatedStorage") or old.get("AllocatedStorage", 0)
     if kind not in STORAGE:
-        raise rules.bad_value(f"Invalid storage type {kind}: RDS has {', '.join(STORAGE)}.")
+        raise rules.invalid_parameter_value(f"Invalid storage type {kind}: RDS has {', '.join(STORAGE)}.")
     if size not in STORAGE[kind]:
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             f"Invalid storage size for engine name postgres and storage type {kind}: {size}. "
             f"It must be from {STORAGE[kind].start} to {STORAGE[kind].stop - 1} GiB."
         )
@@ -420,18 +426,20 @@ def new_storage(asked: Mapping[str, Any], before: Mapping[str, Any] | None = Non
     if kind == "gp3":
         return found | _of_gp3(size, iops, throughput, same)
     if throughput:
-        raise rules.bad_combination(f"You can't specify storage throughput for storage type {kind}.")
+        raise rules.invalid_parameter_combination(
+            f"You can't specify storage throughput for storage type {kind}."
+        )
     if kind not in PROVISIONED:
         if iops:
-            raise rules.bad_combination(
+            raise rules.invalid_parameter_combination(
                 f"Invalid iops value for engine name postgres and storage type {kind}: {iops}"
             )
         return found
     iops = iops or same.get("Iops")
     if not iops:
-        raise rules.bad_combination(f"The storage type {kind} requires iops to be specified.")
+        raise rules.invalid_parameter_combination(f"The storage type {kind} requires iops to be specified.")
     if not FEWEST_IOPS_A_GIB <= iops / size <= PROVISIONED[kind]:
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             f"Invalid iops to storage (GB) ratio for engine name postgres and storage type {kind}: {iops / size:.4f}"
         )
     return found | {"Iops": iops}
@@ -444,7 +452,7 @@ def changed_storage(instance: Mapping[str, Any], asked: Mapping[str, Any]) -> An
         wanted["AllocatedStorage"] = grown_storage(instance["AllocatedStorage"], size)
     provisioned = wanted.get("StorageType", instance["StorageType"]) in PROVISIONED
     if provisioned and len({"AllocatedStorage", "Iops"} & wanted.keys()) == 1 and "StorageType" not in wanted:
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             "You must specify both the storage size and iops when modifying the storage size or iops on a DB instance "
             "that has iops."
         )
@@ -457,14 +465,16 @@ def grown_storage(now: int, asked: int) -> int:
     Raises InvalidParameterCombination.
     """
     if asked < now:
-        raise rules.bad_combination(f"Invalid storage size: {asked} GiB is less than the current {now} GiB.")
+        raise rules.invalid_parameter_combination(
+            f"Invalid storage size: {asked} GiB is less than the current {now} GiB."
+        )
     return now if asked == now else max(asked, -(-now * 11 // 10))
 
 
 def check_interval(region: RegionState, instance: Instance) -> None:
     """Raises InvalidParameterCombination if the storage was changed a short time ago."""
     if changed_within(region, instance, BETWEEN_CHANGES):
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             "You can't currently modify the storage of this DB instance because the previous storage change is being "
             "optimized."
         )
@@ -481,16 +491,18 @@ def check_limit(size: int, limit: int | None) -> None:
     if limit is None:
         return
     if limit <= size:
-        raise rules.bad_combination("Max storage size must be greater than storage size")
+        raise rules.invalid_parameter_combination("Max storage size must be greater than storage size")
     if limit * 10 < size * 11:
-        raise rules.bad_combination("The maximum allocated storage must be increased by at least 10 percent.")
+        raise rules.invalid_parameter_combination(
+            "The maximum allocated storage must be increased by at least 10 percent."
+        )
 
 
 def _of_gp3(size: int, iops: int | None, throughput: int | None, before: Mapping[str, Any]) -> dict[str, Any]:
     """A small volume has gp3's included values, a striped one at least those, or more if once requested."""
     if size < STRIPED_FROM:
         if iops or throughput:
-            raise rules.bad_combination(
+            raise rules.invalid_parameter_combination(
                 "You can't specify IOPS or storage throughput for engine postgres and a storage size less than "
                 f"{STRIPED_FROM}."
             )
@@ -500,7 +512,7 @@ def _of_gp3(size: int, iops: int | None, throughput: int | None, before: Mapping
         ("Iops", "StorageThroughput"), (iops, throughput), GP3_STRIPED, strict=True
     ):
         if asked and asked < least:
-            raise rules.bad_combination(
+            raise rules.invalid_parameter_combination(
                 f"Invalid {name} for engine name postgres and storage type gp3: {asked}. It includes {least}."
             )
         result[name] = asked or max(before.get(name, 0), least)

@@ -24,8 +24,8 @@ from aurora_lab.emulator.controlplane.rds_instances.snapshots import (
 from aurora_lab.emulator.controlplane.rds_instances.worker import export_moment
 from aurora_lab.emulator.controlplane.resources.documents import ClusterSnapshot, InstanceSnapshot
 from aurora_lab.emulator.controlplane.state.common import ENGINE as AURORA
-from aurora_lab.emulator.controlplane.state.common import bad_combination
 from aurora_lab.emulator.controlplane.state.common import identifier as checked_name
+from aurora_lab.emulator.controlplane.state.common import invalid_parameter_combination
 from aurora_lab.emulator.controlplane.state.keys import require_key
 from aurora_lab.emulator.controlplane.state.part import Actions
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
@@ -39,11 +39,13 @@ class MigrationActions(Actions):
     ) -> dict[str, Any]:
         """Create a cluster with the data of an RDS DB instance."""
         region = self.region
-        FROM_SNAPSHOT.check(unusual(asked))
+        FROM_SNAPSHOT.reject_unsupported(unusual(asked))
         identifier = checked_name(DBClusterIdentifier, "DBClusterIdentifier")
         if Engine != AURORA:
             check_engine(Engine)
-            raise bad_combination(f"A DB snapshot of PostgreSQL cannot be restored as {Engine}.")
+            raise invalid_parameter_combination(
+                f"A DB snapshot of PostgreSQL cannot be restored as {Engine}."
+            )
         snapshot = get_snapshot(region, SnapshotIdentifier)
         if snapshot["Status"] != "available":
             raise aws_error(

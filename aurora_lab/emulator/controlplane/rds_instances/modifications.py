@@ -67,7 +67,7 @@ class ModificationActions(Actions):
         self, *, DBInstanceIdentifier: str, ApplyImmediately: bool = False, **asked: Any
     ) -> dict[str, Any]:
         region = self.region
-        MODIFY.check(asked)
+        MODIFY.reject_unsupported(asked)
         name_insights_key(region, asked)
 
         def modified(instance: Instance) -> None:
@@ -84,7 +84,7 @@ class ModificationActions(Actions):
             _restart_for_port(region, instance, asked.get("DBPortNumber"))
             if (password := asked.get("MasterUserPassword")) is not None:
                 if source_of(instance) is not None:
-                    raise rules.bad_combination(
+                    raise rules.invalid_parameter_combination(
                         "The password of a read replica is its source's: change it there."
                     )
                 instance["_lab"]["new_password"] = password
@@ -98,7 +98,7 @@ def _check_version(instance: Instance, version: str | None) -> None:
     """Raises InvalidParameterCombination: here, clusters can be upgraded, but RDS instances can't."""
     has = instance["EngineVersion"]
     if version not in (None, has, major(has)):
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             f"{instance['DBInstanceIdentifier']} has PostgreSQL {has}, and this local region upgrades no RDS instance: "
             f"create one with EngineVersion {version}, and copy the data with pg_dump."
         )
@@ -118,7 +118,7 @@ def _change_at_once(region: RegionState, instance: Instance, asked: Mapping[str,
         instance["EnabledCloudwatchLogsExports"] = sorted(changed_exports(instance, logs))
     if (days := asked.get("BackupRetentionPeriod")) is not None:
         if not days and replicas_of(region.store, instance["DBInstanceIdentifier"]):
-            raise rules.bad_combination(
+            raise rules.invalid_parameter_combination(
                 "BackupRetentionPeriod cannot be 0 while the instance has read replicas."
             )
         if days and instance["BackupRetentionPeriod"]:

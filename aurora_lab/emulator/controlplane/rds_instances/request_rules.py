@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from aurora_lab.emulator.controlplane.api.dispatch import RequestRules
+from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
 
 PRODUCT = "RDS for PostgreSQL"
 
@@ -46,7 +46,7 @@ _RECORDED: Final = """
 
 CREATE: Final = RequestRules(
     "CreateDBInstance",
-    done="""
+    applied="""
         DBInstanceIdentifier DBInstanceClass Engine EngineVersion DBName MasterUsername MasterUserPassword Port
         AllocatedStorage StorageType Iops MultiAZ AvailabilityZone DBParameterGroupName DBSubnetGroupName
         OptionGroupName DBClusterIdentifier CopyTagsToSnapshot DeletionProtection BackupRetentionPeriod KmsKeyId
@@ -74,7 +74,7 @@ CREATE: Final = RequestRules(
 )
 MODIFY: Final = RequestRules(
     "ModifyDBInstance",
-    done="""
+    applied="""
         DBInstanceIdentifier ApplyImmediately DBInstanceClass AllocatedStorage StorageType Iops MultiAZ
         MasterUserPassword DBParameterGroupName DBPortNumber DBSubnetGroupName EngineVersion OptionGroupName
         BackupRetentionPeriod CopyTagsToSnapshot DeletionProtection EnableIAMDatabaseAuthentication
@@ -105,7 +105,7 @@ MODIFY: Final = RequestRules(
 )
 REPLICATE: Final = RequestRules(
     "CreateDBInstanceReadReplica",
-    done="""
+    applied="""
         DBInstanceIdentifier SourceDBInstanceIdentifier DBInstanceClass AvailabilityZone Port AllocatedStorage
         StorageType Iops DBParameterGroupName DBSubnetGroupName OptionGroupName CopyTagsToSnapshot DeletionProtection
         EnableCloudwatchLogsExports EnableIAMDatabaseAuthentication EnablePerformanceInsights KmsKeyId Tags
@@ -125,28 +125,28 @@ REPLICATE: Final = RequestRules(
 )
 PROMOTE: Final = RequestRules(
     "PromoteReadReplica",
-    done="DBInstanceIdentifier BackupRetentionPeriod PreferredBackupWindow",
+    applied="DBInstanceIdentifier BackupRetentionPeriod PreferredBackupWindow",
     refused={"TagSpecifications": NO_AUTOMATED},
 )
 DELETE: Final = RequestRules(
     "DeleteDBInstance",
-    done="DBInstanceIdentifier SkipFinalSnapshot FinalDBSnapshotIdentifier",
+    applied="DBInstanceIdentifier SkipFinalSnapshot FinalDBSnapshotIdentifier",
     # The backup is always deleted with the instance, which is also the default.
     recorded="DeleteAutomatedBackups",
 )
 STOP: Final = RequestRules(
     "StopDBInstance",
-    done="DBInstanceIdentifier DBSnapshotIdentifier",
+    applied="DBInstanceIdentifier DBSnapshotIdentifier",
     refused={"DetachFromDBCapacityReservation": NO_RESERVATION},
 )
 START: Final = RequestRules(
     "StartDBInstance",
-    done="DBInstanceIdentifier",
+    applied="DBInstanceIdentifier",
     refused={"DBCapacityReservationIdentifier": NO_RESERVATION},
 )
 COPY_SNAPSHOT: Final = RequestRules(
     "CopyDBSnapshot",
-    done="SourceDBSnapshotIdentifier TargetDBSnapshotIdentifier KmsKeyId Tags CopyTags OptionGroupName",
+    applied="SourceDBSnapshotIdentifier TargetDBSnapshotIdentifier KmsKeyId Tags CopyTags OptionGroupName",
     # AWS ignores it, too, except in GovCloud.
     recorded="PreSignedUrl",
     refused={
@@ -177,13 +177,13 @@ _NOT_RESTORED: Final = {
 }
 RESTORE: Final = RequestRules(
     "RestoreDBInstanceFromDBSnapshot",
-    done=f"DBInstanceIdentifier DBSnapshotIdentifier {_RESTORED}",
+    applied=f"DBInstanceIdentifier DBSnapshotIdentifier {_RESTORED}",
     recorded=_RESTORED_AS_RECORD,
     refused={**_NOT_RESTORED, "DBClusterSnapshotIdentifier": "there are no Multi-AZ DB clusters here"},
 )
 RESTORE_MOMENT: Final = RequestRules(
     "RestoreDBInstanceToPointInTime",
-    done=f"""
+    applied=f"""
         SourceDBInstanceIdentifier SourceDbiResourceId TargetDBInstanceIdentifier RestoreTime UseLatestRestorableTime
         {_RESTORED}
     """,

@@ -45,10 +45,10 @@ class DatabaseRestoreActions(Actions):
     ) -> dict[str, Any]:
         """User, password and databases are those of the snapshot; the other settings are new."""
         region = self.region
-        RESTORE.check(asked)
+        RESTORE.reject_unsupported(asked)
         identifier = checked_name(DBInstanceIdentifier, "DBInstanceIdentifier")
         if not DBSnapshotIdentifier:
-            raise rules.bad_combination(
+            raise rules.invalid_parameter_combination(
                 "Either DBSnapshotIdentifier or DBClusterSnapshotIdentifier must be specified."
             )
         _check(region, asked)
@@ -83,12 +83,14 @@ class DatabaseRestoreActions(Actions):
     ) -> dict[str, Any]:
         """Works like a restore from a snapshot of the source at that moment."""
         region = self.region
-        RESTORE_MOMENT.check(asked)
+        RESTORE_MOMENT.reject_unsupported(asked)
         identifier = checked_name(TargetDBInstanceIdentifier, "TargetDBInstanceIdentifier")
         if (RestoreTime is None) == (not UseLatestRestorableTime):
-            raise rules.bad_combination("Either RestoreTime or UseLatestRestorableTime must be specified.")
+            raise rules.invalid_parameter_combination(
+                "Either RestoreTime or UseLatestRestorableTime must be specified."
+            )
         if bool(SourceDBInstanceIdentifier) == bool(SourceDbiResourceId):
-            raise rules.bad_combination(
+            raise rules.invalid_parameter_combination(
                 "Either SourceDBInstanceIdentifier or SourceDbiResourceId must be specified."
             )
         _check(region, asked)
@@ -109,9 +111,11 @@ class DatabaseRestoreActions(Actions):
 
 def _check(region: RegionState, asked: dict[str, Any]) -> None:
     if asked.get("Engine") not in (None, ENGINE):
-        raise rules.bad_combination(f"A backup of engine {ENGINE} cannot be restored as {asked['Engine']}.")
+        raise rules.invalid_parameter_combination(
+            f"A backup of engine {ENGINE} cannot be restored as {asked['Engine']}."
+        )
     if asked.get("DBName"):
-        raise rules.bad_value("DBName must be null when Restoring for this Engine.")
+        raise rules.invalid_parameter_value("DBName must be null when Restoring for this Engine.")
     check_values(region, asked)
     name_key(region, asked)
 
@@ -122,7 +126,7 @@ def _source(region: RegionState, identifier: str | None, resource: str | None) -
             identifier = item["DBInstanceIdentifier"]
     source = get_instance(region, identifier or str(resource))
     if not is_database(source):
-        raise rules.bad_value(
+        raise rules.invalid_parameter_value(
             f"{source['DBInstanceIdentifier']} is a member of a cluster: use RestoreDBClusterToPointInTime."
         )
     return source
@@ -145,7 +149,7 @@ def _moment(region: RegionState, source: Instance, wanted: datetime | str) -> fl
 def _storage(asked: dict[str, Any], snapshot: InstanceSnapshot) -> Any:
     size = asked.get("AllocatedStorage")
     if size is not None and size < snapshot["AllocatedStorage"]:
-        raise rules.bad_combination(
+        raise rules.invalid_parameter_combination(
             f"Invalid storage size: {size} GiB is less than the snapshot's {snapshot['AllocatedStorage']} GiB."
         )
     return documents.new_storage(asked, snapshot)

@@ -55,7 +55,7 @@ class DatabaseSnapshotActions(Actions):
         with region.store.transaction():
             instance = get_instance(region, DBInstanceIdentifier)
             if not is_database(instance):
-                raise rules.bad_value(
+                raise rules.invalid_parameter_value(
                     "The specified instance is a member of a cluster and a snapshot cannot be created directly. "
                     "Please use the CreateDBClusterSnapshot API instead."
                 )
@@ -101,7 +101,7 @@ class DatabaseSnapshotActions(Actions):
     ) -> dict[str, Any]:
         """Copy a snapshot, maybe with another key."""
         region = self.region
-        COPY_SNAPSHOT.check(more)
+        COPY_SNAPSHOT.reject_unsupported(more)
         identifier = checked_name(TargetDBSnapshotIdentifier, "TargetDBSnapshotIdentifier", LONGEST_NAME)
         options = option_group_for(region, more.get("OptionGroupName"))
         with region.store.transaction():

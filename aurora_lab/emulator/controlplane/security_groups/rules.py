@@ -117,7 +117,7 @@ class SecurityGroups(Part):
             return records
 
         def led(target: Target) -> Target:
-            return replace(target, drops=target.instance in closed)
+            return replace(target, drops_packets=target.instance in closed)
 
         return {
             # A proxy has its own groups, and may have the same name as an instance.

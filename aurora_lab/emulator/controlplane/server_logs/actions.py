@@ -22,7 +22,7 @@ from aurora_lab.emulator.controlplane.server_logs.files import (
     upgrade_logs,
     whole_files,
 )
-from aurora_lab.emulator.controlplane.state.common import Filters, bad_value, no_filters
+from aurora_lab.emulator.controlplane.state.common import Filters, invalid_parameter_value, no_filters
 from aurora_lab.emulator.controlplane.state.part import Actions, Part
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 
@@ -74,7 +74,7 @@ class ServerLogActions(Actions):
         if LogFileName not in files:
             raise aws_error("DBLogFileNotFoundFault", f"DBLogFile {LogFileName} not found.")
         if Marker is not None and not Marker.isdecimal():
-            raise bad_value(f"Marker must come from an earlier answer; {Marker} doesn't.")
+            raise invalid_parameter_value(f"Marker must come from an earlier answer; {Marker} doesn't.")
         path, found = files[LogFileName]
         size, most = found.end - found.begin, min(NumberOfLines or MOST_LINES, MOST_LINES)
         with path.open("rb") as file:

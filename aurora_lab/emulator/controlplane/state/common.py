@@ -7,14 +7,19 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, TypeVar
 
-from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error, bad_combination, bad_value
+from aurora_lab.emulator.controlplane.api.errors import (
+    AwsError,
+    aws_error,
+    invalid_parameter_combination,
+    invalid_parameter_value,
+)
 from aurora_lab.emulator.controlplane.engines.known import engine_of
 from aurora_lab.emulator.controlplane.resources.documents import Cluster
 from aurora_lab.emulator.controlplane.state.global_databases import storage_server_of
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Kind, Store
 
-__all__ = ["bad_combination", "bad_value"]
+__all__ = ["invalid_parameter_combination", "invalid_parameter_value"]
 
 T = TypeVar("T")
 ENGINE = "aurora-postgresql"
@@ -47,7 +52,7 @@ def identifier(value: str, parameter: str, longest: int = 63) -> str:
     Raises AwsError InvalidParameterValue.
     """
     if not 1 <= len(value) <= longest or not IDENTIFIER.fullmatch(value):
-        raise bad_value(
+        raise invalid_parameter_value(
             f"The parameter {parameter} is not a valid identifier. Identifiers must begin with a letter; "
             "must contain only ASCII letters, digits, and hyphens; and must not end with a hyphen or contain "
             f"two consecutive hyphens. They are 1 to {longest} characters long."
@@ -89,7 +94,7 @@ def filtered(
     for each in filters or ():
         reading = known.get(each["Name"])
         if reading is None:
-            raise bad_value(f"Unrecognized filter name: {each['Name']}")
+            raise invalid_parameter_value(f"Unrecognized filter name: {each['Name']}")
         _check_filter_values(each["Name"], each["Values"])
         wanted = set(each["Values"])
         result = [item for item in result if wanted & set(_as_list(reading(item)))]
@@ -99,7 +104,7 @@ def filtered(
 def _check_filter_values(name: str, values: Sequence[str]) -> None:
     if not values:
         title = FILTER_TITLES.get(name, f"values of the filter {name}")
-        raise bad_combination(f"The list of {title} must not be empty.")
+        raise invalid_parameter_combination(f"The list of {title} must not be empty.")
     for value in values if name in IDENTIFIER_FILTERS else ():
         arn = parse_arn(value)
         of_this_type = arn is not None and (arn.service, arn.kind) == ("rds", IDENTIFIER_FILTERS[name])
@@ -153,7 +158,7 @@ DEFAULT_BACKUP_HOUR, DEFAULT_MAINTENANCE_HOUR = 9, 10
 
 def not_offered(what: str) -> AwsError:
     """The error for a parameter that AWS knows and this region cannot honor: better refused than ignored."""
-    return bad_combination(f"{what} is not offered by this local region.")
+    return invalid_parameter_combination(f"{what} is not offered by this local region.")
 
 
 def require_change(asked: Mapping[str, Any], pending: Mapping[str, Any]) -> None:
@@ -163,7 +168,7 @@ def require_change(asked: Mapping[str, Any], pending: Mapping[str, Any]) -> None
     """
     wanted = [name for name, value in asked.items() if name not in HOW_TO_MODIFY and value not in NOTHING]
     if not wanted and not (asked.get("ApplyImmediately") and pending):
-        raise bad_combination("No modifications were requested")
+        raise invalid_parameter_combination("No modifications were requested")
 
 
 def require_volume(cluster: Cluster, what: str) -> None:
@@ -174,19 +179,19 @@ def require_volume(cluster: Cluster, what: str) -> None:
 
 def check_range(name: str, value: int | None, allowed: range) -> None:
     if value is not None and value not in allowed:
-        raise bad_value(
+        raise invalid_parameter_value(
             f"Invalid value {value} for parameter {name}: it must be from {allowed.start} to {allowed.stop - 1}."
         )
 
 
 def check_password(password: str, allowed: range = PASSWORD_LENGTH) -> None:
     if len(password) not in allowed:
-        raise bad_value(
+        raise invalid_parameter_value(
             "The parameter MasterUserPassword is not a valid password because it must have from "
             f"{allowed.start} to {allowed.stop - 1} characters."
         )
     if any(character in '/@"' or not "!" <= character <= "~" for character in password):
-        raise bad_value(
+        raise invalid_parameter_value(
             "The parameter MasterUserPassword is not a valid password. "
             "Only printable ASCII characters besides '/', '@', '\"', ' ' may be used."
         )
@@ -196,11 +201,13 @@ def check_backup_window(window: str) -> tuple[int, int]:
     """The minute of the day at which the window begins, and its minutes. Raises InvalidParameterValue."""
     match = _BACKUP_WINDOW.match(window)
     if not match:
-        raise bad_value(f"Invalid backup window format: {window} must be given as hh24:mi-hh24:mi (UTC).")
+        raise invalid_parameter_value(
+            f"Invalid backup window format: {window} must be given as hh24:mi-hh24:mi (UTC)."
+        )
     begin, end = (int(match[i]) * 60 + int(match[i + 1]) for i in (1, 3))
     minutes = (end - begin) % MINUTES_A_DAY
     if minutes < SHORTEST_WINDOW:
-        raise bad_value("The backup window must be at least 30 minutes.")
+        raise invalid_parameter_value("The backup window must be at least 30 minutes.")
     return begin, minutes
 
 
@@ -208,7 +215,7 @@ def check_maintenance_window(window: str) -> tuple[int, int]:
     """The minute of the week at which the window begins, and its minutes. Raises InvalidParameterValue."""
     match = _MAINTENANCE_WINDOW.match(window.lower())
     if not match:
-        raise bad_value(
+        raise invalid_parameter_value(
             f"Invalid maintenance window format: {window} must be given as ddd:hh24:mi-ddd:hh24:mi (UTC)."
         )
     begin, end = (
@@ -216,7 +223,7 @@ def check_maintenance_window(window: str) -> tuple[int, int]:
     )
     minutes = (end - begin) % MINUTES_A_WEEK
     if minutes not in range(SHORTEST_WINDOW, MINUTES_A_DAY + 1):
-        raise bad_value("The maintenance window must be from 30 minutes to 24 hours.")
+        raise invalid_parameter_value("The maintenance window must be from 30 minutes to 24 hours.")
     return begin, minutes
 
 
@@ -233,7 +240,7 @@ def windows(backup: str | None, maintenance: str | None) -> tuple[str, str]:
         for other in weekly:
             if not _overlap(one, other):
                 return one, other.lower()
-    raise bad_value("The backup window and maintenance window must not overlap.")
+    raise invalid_parameter_value("The backup window and maintenance window must not overlap.")
 
 
 def _overlap(backup: str, maintenance: str) -> bool:
@@ -244,7 +251,7 @@ def _overlap(backup: str, maintenance: str) -> bool:
 
 def check_lifecycle(name: str | None) -> None:
     if name not in (None, *LIFECYCLES):
-        raise bad_value(
+        raise invalid_parameter_value(
             f"Invalid value {name} for EngineLifecycleSupport: it must be one of {', '.join(LIFECYCLES)}."
         )
 
@@ -252,7 +259,9 @@ def check_lifecycle(name: str | None) -> None:
 def check_network(asked: str | None, supported: Sequence[str]) -> None:
     """NetworkType follows from the subnet group. Raises InvalidParameterValue, NetworkTypeNotSupported."""
     if asked not in (None, *NETWORKS):
-        raise bad_value(f"Invalid network type {asked}: it must be one of {', '.join(NETWORKS)}.")
+        raise invalid_parameter_value(
+            f"Invalid network type {asked}: it must be one of {', '.join(NETWORKS)}."
+        )
     if asked is not None and asked not in supported:
         raise aws_error(
             "NetworkTypeNotSupported",
@@ -269,21 +278,27 @@ def check_option_group(name: str | None, default: str) -> None:
 def check_serverless(minimum: float | None, maximum: float | None, pause: int | None) -> None:
     """Check a Serverless v2 cluster's capacity (FACTS 5.1–5.3, 5.14). Raises InvalidParameterValue."""
     if minimum is None or maximum is None:
-        raise bad_value("ServerlessV2ScalingConfiguration needs both MinCapacity and MaxCapacity.")
+        raise invalid_parameter_value(
+            "ServerlessV2ScalingConfiguration needs both MinCapacity and MaxCapacity."
+        )
     for name, value in (("MinCapacity", minimum), ("MaxCapacity", maximum)):
         if value * 2 != int(value * 2) or not 0 <= value <= LARGEST_ACUS:
-            raise bad_value(
+            raise invalid_parameter_value(
                 f"Serverless v2 {name} {value:g} is not valid: 0 to {LARGEST_ACUS} in steps of 0.5."
             )
     if maximum < 1:
-        raise bad_value(f"Serverless v2 maximum capacity {maximum:g} isn't valid. It must be at least 1.")
+        raise invalid_parameter_value(
+            f"Serverless v2 maximum capacity {maximum:g} isn't valid. It must be at least 1."
+        )
     if minimum > maximum:
-        raise bad_value(
+        raise invalid_parameter_value(
             f"Serverless v2 minimum capacity {minimum:g} is greater than the maximum {maximum:g}."
         )
     if pause is not None:
         if minimum != 0:
-            raise bad_value("SecondsUntilAutoPause can only be specified when minimum capacity is 0")
+            raise invalid_parameter_value(
+                "SecondsUntilAutoPause can only be specified when minimum capacity is 0"
+            )
         check_range("SecondsUntilAutoPause", pause, range(300, 86401))
 
 

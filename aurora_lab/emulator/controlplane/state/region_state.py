@@ -37,15 +37,15 @@ from aurora_lab.emulator.controlplane.store import Document, Kind, Store, Watche
 from aurora_lab.emulator.dataplane.plane import ClusterPlane
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from aurora_lab.emulator.endpoints.addresses import (
-    ADDRESSES_TRIED,
-    EVERYWHERE,
+    ALL_INTERFACES,
     LOOPBACK,
-    Published,
-    router_address,
+    MAX_ROUTER_ADDRESSES,
+    PublishedPorts,
+    choose_router_address,
 )
-from aurora_lab.emulator.endpoints.certificates import Authority
+from aurora_lab.emulator.endpoints.certificates import CertificateAuthority
 from aurora_lab.emulator.endpoints.dns import Resolver, Zone
-from aurora_lab.emulator.endpoints.names import normal
+from aurora_lab.emulator.endpoints.names import normalize_host
 from aurora_lab.emulator.endpoints.router import PortTakenError, Router
 from aurora_lab.emulator.runtime.base import Runtime
 
@@ -264,14 +264,14 @@ class Journal:
     def note(self, host: str, instance: str, asked: datetime | None = None) -> None:
         """Record that a connection to `host`, made now or at `asked`, was routed to `instance`."""
         with self._lock:
-            self._entries.append((timestamp(asked), normal(host), instance))
+            self._entries.append((timestamp(asked), normalize_host(host), instance))
 
     def connections(self, host: str | None = None) -> list[dict[str, str]]:
         """The connections to one host name, or to all: when, to which name, and where they were routed."""
         with self._lock:
             # A connection that had to wait, for a paused instance, is added after those that did not.
             entries = sorted(self._entries, key=lambda entry: entry[0])
-        wanted = normal(host) if host else None
+        wanted = normalize_host(host) if host else None
         return [
             {"at": at, "host": name, "instance": instance}
             for at, name, instance in entries
@@ -298,7 +298,9 @@ Backends = Callable[[], list[tuple[str, int]]]
 class Front:
     """The shared parts of the lab. Safe to share between threads."""
 
-    def __init__(self, clock: LabClock, authority: Authority, published: Published | None = None) -> None:
+    def __init__(
+        self, clock: LabClock, authority: CertificateAuthority, published: PublishedPorts | None = None
+    ) -> None:
         self.published = published
         self.clock = clock
         self.zone = Zone()
@@ -311,10 +313,10 @@ class Front:
             self._backends,
             authority.certificate,
             authority.key,
-            context_for=authority.context_for,
-            ready=self._ready,
-            connected=self.journal.note,
-            by_port=published.endpoints if published else None,
+            context_for=authority.tls_context,
+            is_ready=self._ready,
+            on_connect=self.journal.note,
+            endpoints_by_port=published.endpoints if published else None,
         )
 
     def join(self, backends: Backends, sleepers: Sleepers) -> None:
@@ -327,12 +329,12 @@ class Front:
         """
         if self.published is not None:
             first, *others = self.published.endpoints
-            self.address = (LOOPBACK, self.router.start(EVERYWHERE, first))
+            self.address = (LOOPBACK, self.router.start(ALL_INTERFACES, first))
             for port in others:
                 self.router.listen(port)
             return
-        for left in reversed(range(ADDRESSES_TRIED)):
-            self.address = router_address(preferred)
+        for left in reversed(range(MAX_ROUTER_ADDRESSES)):
+            self.address = choose_router_address(preferred)
             try:
                 self.router.start(*self.address)
                 return

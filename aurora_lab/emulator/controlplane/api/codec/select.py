@@ -1,25 +1,27 @@
-"""The codec of a service."""
+"""Selects the codec for a service."""
 
 from __future__ import annotations
 
 from functools import cache
 
-from aurora_lab.emulator.controlplane.api.codec.base import Codec, Style
-from aurora_lab.emulator.controlplane.api.codec.json import CborCodec, JsonCodec, RestJsonCodec
+from aurora_lab.emulator.controlplane.api.codec.base import Codec
+from aurora_lab.emulator.controlplane.api.codec.error_responses import WireProtocol
+from aurora_lab.emulator.controlplane.api.codec.json import CborCodec, JsonCodec
 from aurora_lab.emulator.controlplane.api.codec.query import QueryCodec
+from aurora_lab.emulator.controlplane.api.codec.rest_json import RestJsonCodec
 from aurora_lab.emulator.controlplane.api.models import service_model
 
 
 @cache
-def codec_for(service: str, style: Style | None = None) -> Codec:
-    """The codec for a service by botocore's name for it.
+def select_codec(service: str, client_protocol: WireProtocol | None = None) -> Codec:
+    """Return the codec for a service, given botocore's name for it.
 
-    If a service has several protocols, the first of them that is implemented here; CBOR only for clients that
-    use it. Raises ValueError if there is none.
+    If the service has several protocols, pick the first that is implemented here, but CBOR only for clients that use
+    it. Raise ValueError if none is implemented.
     """
     model = service_model(service)
     for protocol in model.metadata.get("protocols") or [model.metadata["protocol"]]:
-        if protocol == Style.CBOR.value and style is Style.CBOR:
+        if protocol == WireProtocol.CBOR.value and client_protocol is WireProtocol.CBOR:
             return CborCodec(model)
         if protocol == "query":
             return QueryCodec(model)

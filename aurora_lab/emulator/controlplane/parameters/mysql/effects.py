@@ -13,7 +13,7 @@ from aurora_lab.emulator.controlplane.parameters.parameter import (
     evaluate,
     is_formula,
 )
-from aurora_lab.emulator.controlplane.state.common import bad_combination
+from aurora_lab.emulator.controlplane.state.common import invalid_parameter_combination
 
 DEFAULT_SET = "utf8mb4"
 FOLLOW_THE_SERVER = (
@@ -48,18 +48,18 @@ def check_together(values: Mapping[str, str]) -> None:
     """Check a group's values that depend on each other. Raises InvalidParameterCombination."""
     collation = values.get("collation_server")
     if collation is not None and not _fits(collation, values):
-        raise bad_combination(
+        raise invalid_parameter_combination(
             f"collation_server {collation} is not one of character_set_server {_set_of(values)}: set both."
         )
     for name in FOLLOW_THE_SERVER:
         if name in values and _plain(values[name]) != _set_of(values):
-            raise bad_combination(
+            raise invalid_parameter_combination(
                 f"{name} {values[name]} is not character_set_server, which is {_set_of(values)} and which a server "
                 "here uses for both: set both, or let clients name their character set."
             )
     own = values.get("collation_connection")
     if own is not None and own != collation:
-        raise bad_combination(
+        raise invalid_parameter_combination(
             f"collation_connection {own} is not collation_server, which a server here uses for both: set both."
         )
 

@@ -18,7 +18,7 @@ _TOKEN = re.compile(
     """,
     re.VERBOSE | re.DOTALL,
 )
-_COMMENT_EDGE = re.compile(r"/\*|\*/")
+_COMMENT_DELIMITER = re.compile(r"/\*|\*/")
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,33 +33,33 @@ class Token:
     end: int
 
     @property
-    def is_name(self) -> bool:
+    def is_identifier(self) -> bool:
         return self.kind in ("word", "quoted")
 
 
-def scan(sql: str) -> Iterator[Token]:
+def tokenize_sql(sql: str) -> Iterator[Token]:
     position = 0
     while position < len(sql):
-        found = _TOKEN.match(sql, position)
-        assert found is not None, "the last alternative takes any character"
-        kind, start, position = found.lastgroup or "other", position, found.end()
+        match = _TOKEN.match(sql, position)
+        assert match is not None, "the last alternative takes any character"
+        kind, start, position = match.lastgroup or "other", position, match.end()
         if kind == "comment":
-            position = _end_of_comment(sql, position)
+            position = _skip_comment(sql, position)
         elif kind == "word":
-            yield Token(kind, found[0].lower(), start, position)
+            yield Token(kind, match[0].lower(), start, position)
         elif kind == "quoted":
-            yield Token(kind, found[0][found[0].index('"') + 1 : -1].replace('""', '"'), start, position)
+            yield Token(kind, match[0][match[0].index('"') + 1 : -1].replace('""', '"'), start, position)
         elif kind != "space":
-            yield Token("string" if kind == "tag" else kind, found[0], start, position)
+            yield Token("string" if kind == "tag" else kind, match[0], start, position)
 
 
-def _end_of_comment(sql: str, position: int) -> int:
-    """The position after a comment, which may contain other comments."""
+def _skip_comment(sql: str, position: int) -> int:
+    """Return the position after a block comment, which may contain nested comments."""
     depth = 1
     while depth:
-        edge = _COMMENT_EDGE.search(sql, position)
-        if edge is None:
+        delimiter = _COMMENT_DELIMITER.search(sql, position)
+        if delimiter is None:
             return len(sql)
-        depth += 1 if edge[0] == "/*" else -1
-        position = edge.end()
+        depth += 1 if delimiter[0] == "/*" else -1
+        position = delimiter.end()
     return position

@@ -1,0 +1,138 @@
+"""Converts numbers, booleans, timestamps and blobs to and from their text and JSON forms."""
+
+from __future__ import annotations
+
+import base64
+import binascii
+import math
+import re
+from datetime import UTC, datetime, timedelta
+from email.utils import format_datetime, parsedate_to_datetime
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from botocore.model import Shape
+
+
+EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+INTEGER_BITS = {"integer": 31, "long": 63}
+INTEGER_PATTERN = re.compile(r"[+-]?[0-9]{1,19}")
+FLOAT_PATTERN = re.compile(r"[+-]?(?:[0-9]{1,40}(?:\.[0-9]{0,40})?|\.[0-9]{1,40})(?:[eE][+-]?[0-9]{1,4})?")
+TYPE_DESCRIPTIONS = {
+    "integer": "an integer",
+    "long": "an integer",
+    "float": "a number",
+    "double": "a number",
+    "boolean": "true or false",
+    "timestamp": "a time such as 2030-01-31T12:00:00Z",
+    "blob": "data in Base64",
+    "string": "a text without NUL characters",
+    "character": "a text without NUL characters",
+    "structure": "a structure",
+    "list": "a list",
+    "map": "a map",
+}
+"""How error messages describe the valid values of each type."""
+
+
+class TypeMismatchError(ValueError):
+    """A value is not of its shape's type."""
+
+
+def parse_scalar(shape: Shape, text: str, time_format: str = "iso8601") -> Any:
+    """Parse a form field, header or path segment as its shape's type. Raise TypeMismatchError."""
+    kind = shape.type_name
+    if kind in INTEGER_BITS:
+        if not INTEGER_PATTERN.fullmatch(text):
+            raise TypeMismatchError
+        return require_integer_range(kind, int(text))
+    if kind in ("float", "double"):
+        if not FLOAT_PATTERN.fullmatch(text):
+            raise TypeMismatchError
+        return require_finite(float(text))
+    if kind == "boolean":
+        if text.lower() not in ("true", "false"):
+            raise TypeMismatchError
+        return text.lower() == "true"
+    if kind == "timestamp":
+        return parse_timestamp(text, shape.serialization.get("timestampFormat", time_format))
+    if kind == "blob":
+        return decode_base64(text)
+    return require_storable_text(text)
+
+
+def require_storable_text(text: str) -> str:
+    """Return `text`. Raise TypeMismatchError for a NUL or a lone surrogate, which PostgreSQL and XML can't hold."""
+    if "\0" in text or (not text.isascii() and any("\ud800" <= c <= "\udfff" for c in text)):
+        raise TypeMismatchError
+    return text
+
+
+def require_finite(value: float) -> float:
+    """Return `value`. Raise TypeMismatchError for NaN or infinity."""
+    if not math.isfinite(value):
+        raise TypeMismatchError
+    return value
+
+
+def require_integer_range(kind: str, value: int) -> int:
+    """Return `value`. Raise TypeMismatchError if it doesn't fit the type `kind` (integer or long)."""
+    if not -(2 ** INTEGER_BITS[kind]) <= value < 2 ** INTEGER_BITS[kind]:
+        raise TypeMismatchError
+    return value
+
+
+def decode_base64(text: str) -> bytes:
+    """Raise TypeMismatchError if `text` is not valid Base64."""
+    try:
+        return base64.b64decode(text, validate=True)
+    except (binascii.Error, ValueError) as error:
+        raise TypeMismatchError from error
+
+
+def parse_timestamp(value: str | float, time_format: str) -> datetime:
+    """Convert text or seconds since 1970 to a datetime in UTC. Raise TypeMismatchError."""
+    try:
+        if time_format.lower() == "unixtimestamp":
+            return EPOCH + timedelta(microseconds=round(float(value) * 1_000_000))
+        if not isinstance(value, str) or len(value) > 64:
+            raise TypeMismatchError
+        parse = parsedate_to_datetime if time_format.lower() == "rfc822" else datetime.fromisoformat
+        parsed = parse(value)
+    except (ValueError, OverflowError, TypeError) as error:
+        raise TypeMismatchError from error
+    return parsed.replace(tzinfo=UTC) if parsed.tzinfo is None else parsed.astimezone(UTC)
+
+
+def to_utc_datetime(value: Any) -> datetime:
+    """Convert a datetime, ISO 8601 text or seconds since 1970 to a datetime in UTC."""
+    if isinstance(value, datetime):
+        return value.replace(tzinfo=UTC) if value.tzinfo is None else value.astimezone(UTC)
+    return parse_timestamp(value, "iso8601" if isinstance(value, str) else "unixtimestamp")
+
+
+def format_timestamp(value: Any, time_format: str) -> str | float:
+    """Format a time for a protocol, with millisecond precision as on AWS."""
+    utc = to_utc_datetime(value)
+    if time_format.lower() == "rfc822":
+        return format_datetime(utc.replace(microsecond=0), usegmt=True)
+    if time_format.lower() == "unixtimestamp":
+        seconds = (utc - EPOCH) // timedelta(milliseconds=1) / 1000
+        return int(seconds) if seconds == int(seconds) else seconds
+    return f"{utc:%Y-%m-%dT%H:%M:%S}.{utc.microsecond // 1000:03d}Z"
+
+
+def format_scalar(shape: Shape, value: Any, time_format: str = "iso8601") -> str:
+    """Format an output value as text for XML or a header."""
+    kind = shape.type_name
+    if kind == "timestamp":
+        return str(format_timestamp(value, shape.serialization.get("timestampFormat", time_format)))
+    if isinstance(value, (bool, bytes)):
+        return encode_base64(value) if isinstance(value, bytes) else ("true" if value else "false")
+    if isinstance(value, float) and not math.isfinite(value):
+        return "NaN" if math.isnan(value) else ("Infinity" if value > 0 else "-Infinity")
+    return str(value)
+
+
+def encode_base64(value: bytes | str) -> str:
+    return base64.b64encode(value.encode() if isinstance(value, str) else value).decode("ascii")

@@ -1,0 +1,109 @@
+"""The HTTP requests and responses that the codecs use, and their conversion from and to WSGI."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Any
+from urllib.parse import quote, unquote_to_bytes
+
+from aurora_lab.emulator.controlplane.api.errors import AwsError
+
+if TYPE_CHECKING:
+    from _typeshed.wsgi import StartResponse, WSGIEnvironment
+
+
+@dataclass(frozen=True, slots=True)
+class HttpRequest:
+    method: str
+    path: str
+    """Percent-encoded as the client sent it, because an encoded slash is not a path separator."""
+    query: str
+    """The part after the question mark, percent-encoded."""
+    headers: Mapping[str, str]
+    """The names are in lower case."""
+    body: bytes = b""
+
+    def header(self, name: str) -> str:
+        """Return a header's value, or "" if it is missing."""
+        return self.headers.get(name, "")
+
+
+@dataclass(frozen=True, slots=True)
+class HttpResponse:
+    status: int
+    body: bytes
+    headers: Mapping[str, str] = field(default_factory=dict)
+
+
+def read_request_head(environ: WSGIEnvironment) -> HttpRequest:
+    """Return the request without its body."""
+    headers = {
+        key[5:].replace("_", "-").lower(): str(value)
+        for key, value in environ.items()
+        if key.startswith("HTTP_")
+    }
+    for key in ("CONTENT_TYPE", "CONTENT_LENGTH"):
+        if environ.get(key):
+            headers[key.replace("_", "-").lower()] = environ[key]
+    return HttpRequest(
+        environ["REQUEST_METHOD"], _raw_path(environ), environ.get("QUERY_STRING", ""), headers
+    )
+
+
+def _raw_path(environ: WSGIEnvironment) -> str:
+    uri = str(environ.get("REQUEST_URI") or environ.get("RAW_URI") or "")
+    scheme, separator, rest = uri.partition("://")
+    if separator and scheme.isalpha():  # a request through a proxy has the whole URL
+        uri = "/" + rest.partition("/")[2]
+    path = uri.split("?", 1)[0].split("#", 1)[0]
+    if path.startswith("/"):
+        return path
+    return quote(environ.get("PATH_INFO", "").encode("latin-1"), safe="/") or "/"
+
+
+def read_request_body(environ: WSGIEnvironment, limit: int) -> bytes:
+    """Raise AwsError if the body is longer than `limit` bytes."""
+    length = environ.get("CONTENT_LENGTH") or "0"
+    size = int(length) if length.isascii() and length.isdigit() else 0
+    if size > limit:
+        raise AwsError(
+            "RequestEntityTooLarge", f"The request's body has {size} bytes; at most {limit} are allowed.", 413
+        )
+    return environ["wsgi.input"].read(size) if size else b""
+
+
+def send_response(response: HttpResponse, start_response: StartResponse, *, is_head: bool) -> list[bytes]:
+    """Start a WSGI response and return its body, which is empty for a HEAD request."""
+    body = b"" if is_head else response.body
+    try:
+        phrase = HTTPStatus(response.status).phrase
+    except ValueError:
+        phrase = "Unknown"
+    headers = [(name, sanitize_header_value(value)) for name, value in response.headers.items()]
+    if not any(name.lower() == "content-length" for name in response.headers):
+        headers.append(("Content-Length", str(len(body))))
+    start_response(f"{response.status} {phrase}", headers)
+    return [body] if body else []
+
+
+def sanitize_header_value(value: Any) -> str:
+    """Replace control characters, including line ends, and everything outside Latin-1 with `?`."""
+    return "".join(c if " " <= c <= "~" or "\xa0" <= c <= "\xff" else "?" for c in str(value))
+
+
+def unquote_strict(text: str) -> str:
+    """Percent-decode a string. Raise ValueError if the result is not UTF-8."""
+    return unquote_to_bytes(text).decode("utf-8")
+
+
+def parse_query_string(query: str) -> Iterator[tuple[str, str]]:
+    """Yield the name and value of each field of a query string or form, in order.
+
+    Raise ValueError if a decoded field is not UTF-8.
+    """
+    for part in query.split("&"):
+        if part:
+            name, _, value = part.partition("=")
+            yield unquote_strict(name.replace("+", " ")), unquote_strict(value.replace("+", " "))

@@ -1,0 +1,154 @@
+"""Paginates API responses. Providers return all items, and botocore's paginator definitions say how to split them."""
+
+from __future__ import annotations
+
+import base64
+import binascii
+import re
+import zlib
+from collections.abc import Mapping
+from dataclasses import dataclass
+from functools import lru_cache
+from typing import TYPE_CHECKING, Any
+
+from aurora_lab.emulator.controlplane.api.codec.validation import InvalidInputError, ParamViolation
+from aurora_lab.emulator.controlplane.api.models import paginator_configs, service_model
+
+if TYPE_CHECKING:
+    from botocore.model import OperationModel
+
+
+RDS_PAGE_SIZES = (20, 100, 100)
+"""The minimum, maximum and default page size of an RDS operation, unless its documentation gives others."""
+DEFAULT_PAGE_SIZE = 50
+HTML_TAG_PATTERN = re.compile(r"<[^>]*>")
+MINIMUM_PATTERN = re.compile(r"[Mm]inimum(?: of)? (\d+)")
+MAXIMUM_PATTERN = re.compile(r"(?:maximum|exceed) (\d+)")
+DEFAULT_PATTERN = re.compile(r"Default: (\d+)")
+RANGE_PATTERN = re.compile(r"between 1 and (\d+)")
+
+
+@dataclass(frozen=True, slots=True)
+class Paginator:
+    """Splits the output of one operation into pages."""
+
+    operation: str
+    marker_param: str
+    """The parameter with the position to continue from, such as `Marker`."""
+    limit_param: str
+    """The parameter with the page size, such as `MaxRecords`, or "" if there is none."""
+    next_marker_path: tuple[str, ...]
+    items_path: tuple[str, ...]
+    min_size: int
+    max_size: int
+    default_size: int
+
+    def requested_range(self, parameters: Mapping[str, Any]) -> tuple[int, int]:
+        """Return the index of the first requested item, and the page size. Raise InvalidInputError."""
+        size = parameters.get(self.limit_param, self.default_size)
+        if not self.min_size <= size <= self.max_size:
+            raise InvalidInputError(
+                ParamViolation(
+                    (self.limit_param,), "range", size, minimum=self.min_size, maximum=self.max_size
+                )
+            )
+        marker = parameters.get(self.marker_param)
+        if marker is None:
+            return 0, size
+        start = self._decode_marker(marker)
+        if start is None:
+            raise InvalidInputError(ParamViolation((self.marker_param,), "marker", marker))
+        return start, size
+
+    def slice_output(self, output: dict[str, Any], start: int, size: int) -> dict[str, Any]:
+        """Return one page of an output. An output that already has a next marker is returned unchanged."""
+        container = _parent_dict(output, self.items_path)
+        items = container.get(self.items_path[-1])
+        if _parent_dict(output, self.next_marker_path).get(self.next_marker_path[-1]) or not isinstance(
+            items, list
+        ):
+            return output
+        if start == 0 and len(items) <= size:
+            return output
+        page = _with_value_at(output, self.items_path, items[start : start + size])
+        if start + size < len(items):
+            page = _with_value_at(page, self.next_marker_path, self._encode_marker(start + size))
+        return page
+
+    def _encode_marker(self, start: int) -> str:
+        text = f"{start}:{self.operation}".encode()
+        return base64.urlsafe_b64encode(zlib.crc32(text).to_bytes(4) + text).decode("ascii")
+
+    def _decode_marker(self, marker: str) -> int | None:
+        try:
+            data = base64.b64decode(marker.encode("ascii"), altchars=b"-_", validate=True)
+        except (ValueError, binascii.Error):
+            return None
+        start, _, operation = data[4:].partition(b":")
+        if data[:4] != zlib.crc32(data[4:]).to_bytes(4) or operation != self.operation.encode():
+            return None
+        return int(start) if start.isdigit() and len(start) < 10 else None
+
+
+@lru_cache(maxsize=512)
+def find_paginator(service: str, operation: str) -> Paginator | None:
+    """Return an operation's paginator, or None if it has no pages or its output isn't a list (log files)."""
+    model = service_model(service).operation_model(operation)
+    config = paginator_configs(service).get(operation)
+    if config is None or "more_results" in config:
+        config = _infer_paginator_config(model) if config is None else None
+    if config is None:
+        return None
+    marker, items = _first(config["input_token"]), _first(config["result_key"])
+    limit = config.get("limit_key", "")
+    low, high, default = _page_sizes(service, model, limit)
+    next_marker_path = tuple(_first(config["output_token"]).split("."))
+    return Paginator(operation, marker, limit, next_marker_path, tuple(items.split(".")), low, high, default)
+
+
+def _infer_paginator_config(model: OperationModel) -> dict[str, Any] | None:
+    """Infer the definition for a paginated operation that botocore has none for (DescribeDBShardGroups)."""
+    inputs: Any = model.input_shape.members if model.input_shape else {}
+    output: Any = model.output_shape.members if model.output_shape else {}
+    lists = [name for name, shape in output.items() if shape.type_name == "list"]
+    if {"Marker", "MaxRecords"} <= set(inputs) and "Marker" in output and len(lists) == 1:
+        return {
+            "input_token": "Marker",
+            "output_token": "Marker",
+            "limit_key": "MaxRecords",
+            "result_key": lists[0],
+        }
+    return None
+
+
+def _page_sizes(service: str, model: OperationModel, limit: str) -> tuple[int, int, int]:
+    members: Any = model.input_shape.members if model.input_shape else {}
+    if limit not in members:
+        return 1, 1 << 30, DEFAULT_PAGE_SIZE
+    shape = members[limit]
+    # RDS and Application Auto Scaling state the range in their documentation only.
+    text = HTML_TAG_PATTERN.sub("", shape.documentation)
+    if service != "rds":
+        maximum = (
+            int(between[1]) if (between := RANGE_PATTERN.search(text)) else shape.metadata.get("max", 1 << 30)
+        )
+        return 1, maximum, min(DEFAULT_PAGE_SIZE, maximum)
+    matches = [expression.search(text) for expression in (MINIMUM_PATTERN, MAXIMUM_PATTERN, DEFAULT_PATTERN)]
+    low, high, default = (int(f[1]) if f else d for f, d in zip(matches, RDS_PAGE_SIZES, strict=True))
+    return low, high, default
+
+
+def _first(value: str | list[str]) -> str:
+    return value if isinstance(value, str) else value[0]
+
+
+def _parent_dict(output: dict[str, Any], path: tuple[str, ...]) -> dict[str, Any]:
+    for step in path[:-1]:
+        output = output.get(step) or {}
+    return output
+
+
+def _with_value_at(output: dict[str, Any], path: tuple[str, ...], value: Any) -> dict[str, Any]:
+    if len(path) == 1:
+        return {**output, path[0]: value}
+    return {**output, path[0]: _with_value_at(output.get(path[0]) or {}, path[1:], value)}

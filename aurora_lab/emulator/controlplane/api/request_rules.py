@@ -1,0 +1,59 @@
+"""Declares how an action handles each parameter of its operation.
+
+A parameter is one of:
+
+- `applied`: it affects servers, endpoints or later responses;
+- `recorded`: it is only stored and returned, as on AWS;
+- `refused`: a request that sets it fails, with its name and the reason.
+
+No parameter is silently ignored. A test compares each table with the service model, and fails if AWS has a parameter
+that the table lacks.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from aurora_lab.emulator.controlplane.api.codec.base import UNSET_VALUES
+from aurora_lab.emulator.controlplane.api.dispatch import known_parameters
+from aurora_lab.emulator.controlplane.api.errors import AwsError
+
+
+class RequestRules:
+    """The table of applied, recorded and refused parameters of one operation."""
+
+    def __init__(
+        self,
+        operation: str,
+        *,
+        applied: str = "",
+        recorded: str = "",
+        refused: Mapping[str, str] | None = None,
+        service: str = "rds",
+    ) -> None:
+        """`applied` and `recorded` are space-separated names. `refused` maps names to reasons."""
+        self.operation, self.service = operation, service
+        self.applied, self.recorded = frozenset(applied.split()), frozenset(recorded.split())
+        self.refused = dict(refused or {})
+
+    def reject_unsupported(self, params: Mapping[str, Any]) -> None:
+        """Raise AwsError for the first refused parameter that is set."""
+        for name, reason in self.refused.items():
+            if params.get(name) not in UNSET_VALUES:
+                code = "InvalidParameterCombination" if self.service == "rds" else "ValidationException"
+                raise AwsError(code, f"{name} is not offered by this local region: {reason}.")
+
+    def find_mismatches(self) -> list[str]:
+        """Return the differences between the table and AWS's model. Used by tests."""
+        # Use the pinned botocore's parameters. Newer ones are refused before any action sees them.
+        members = {name for name in known_parameters(self.service, self.operation) or () if "." not in name}
+        listed = [*self.applied, *self.recorded, *self.refused]
+        return [
+            *(f"{name}: nobody has decided what becomes of it" for name in sorted(members - set(listed))),
+            *(f"{name}: the operation has no such member" for name in sorted(set(listed) - members)),
+            *(
+                f"{name}: decided twice"
+                for name in sorted({name for name in listed if listed.count(name) > 1})
+            ),
+        ]

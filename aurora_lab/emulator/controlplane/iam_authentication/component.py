@@ -1,0 +1,307 @@
+"""The component that provides IAM database authentication in a Region.
+
+Connections to a PostgreSQL instance that uses it pass through an `IamAuthListener`. MySQL servers call a
+`TokenValidationServer` instead. Neither module is imported until an instance needs it.
+"""
+
+from __future__ import annotations
+
+import os
+import threading
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
+from dataclasses import replace
+from datetime import UTC, datetime
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from aurora_lab.emulator.controlplane.controllers.worker import worker_of_instance
+from aurora_lab.emulator.controlplane.engines.known import engine_of
+from aurora_lab.emulator.controlplane.iam_authentication.password_leases import PasswordLeases
+from aurora_lab.emulator.controlplane.iam_authentication.token_validation import (
+    build_token_audience,
+    token_rejection_reason,
+)
+from aurora_lab.emulator.controlplane.pgwire.messages import RefusedError
+from aurora_lab.emulator.controlplane.resources.documents import (
+    CLUSTER,
+    INSTANCE,
+    Instance,
+    find_cluster,
+    find_instance,
+    is_database,
+    server_of,
+    source_of,
+)
+from aurora_lab.emulator.controlplane.state.part import Part
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.dataplane import servers
+from aurora_lab.emulator.dataplane.connections import Address
+from aurora_lab.emulator.dataplane.types import ClusterError
+from aurora_lab.emulator.endpoints.dns import Record, Target
+from aurora_lab.emulator.runtime.lazy_imports import psycopg
+from aurora_lab.emulator.runtime.timeouts import wait_until
+
+if TYPE_CHECKING:
+    from aurora_lab.emulator.controlplane.iam_authentication.listener import IamAuthListener
+    from aurora_lab.emulator.controlplane.iam_authentication.mysql_token_server import TokenValidationServer
+
+
+REPLAY_TIMEOUT_SECONDS = 10.0
+"""How long a reader may take to catch up with the writer."""
+# The creator of a role gets only the ADMIN option on it, which doesn't count as membership here.
+IS_IAM_MEMBER_SQL = """
+WITH RECURSIVE above (role) AS (
+    SELECT m.roleid FROM pg_catalog.pg_auth_members m JOIN pg_catalog.pg_authid u ON u.oid = m.member
+    WHERE u.rolname = %s AND (m.inherit_option OR m.set_option)
+  UNION
+    SELECT m.roleid FROM above JOIN pg_catalog.pg_authid r ON r.oid = above.role
+    JOIN pg_catalog.pg_auth_members m ON m.member = r.oid
+    -- It may grant rds_iam, and its members still sign in with a password.
+    WHERE r.rolname <> 'rds_superuser' AND (m.inherit_option OR m.set_option)
+)
+SELECT EXISTS (
+    SELECT FROM above JOIN pg_catalog.pg_authid r ON r.oid = above.role WHERE r.rolname = 'rds_iam'
+)
+"""
+
+
+class IamAuthentication(Part):
+    """Manages a Region's IAM listeners and token servers. Thread-safe."""
+
+    def __init__(self, region: RegionState) -> None:
+        super().__init__(region)
+        self._lock = threading.Lock()
+        self._listeners: dict[str, IamAuthListener] = {}
+        self._token_servers: dict[str, TokenValidationServer] = {}
+        self._password_leases = PasswordLeases(region.store)
+        self._closed = False
+
+    def detour(self, records: Mapping[str, Record]) -> Mapping[str, Record]:
+        """Return the records, with the instances that use IAM authentication repointed to their listeners."""
+        instances = self.region.store.all(INSTANCE)
+        self._close_stale_listeners({item["DbiResourceId"] for item in instances})
+        self._sync_token_servers()
+        listeners = {
+            (item["DBInstanceIdentifier"], item["_lab"]["port"]): self._ensure_listener(item)
+            for item in instances
+            if self._is_enabled(item) and not engine_of(item).greets
+        }
+        if not listeners:
+            return records
+
+        def via_listener(target: Target) -> Target:
+            listener = listeners.get((target.instance, target.port))
+            if listener is None:
+                return target
+            host, port = listener.address
+            return replace(target, host=host, port=port)
+
+        return {
+            name: replace(record, targets=tuple(map(via_listener, record.targets)))
+            for name, record in records.items()
+        }
+
+    def close(self, stop_servers: bool) -> None:  # noqa: ARG002 - it runs no database servers
+        """Close the listeners, their connections and the token servers."""
+        with self._lock:
+            self._closed, listeners = True, list(self._listeners.values())
+            token_servers, self._token_servers = list(self._token_servers.values()), {}
+        for listener in listeners:
+            listener.close()
+        for token_server in token_servers:
+            token_server.close()
+
+    def _sync_token_servers(self) -> None:
+        """Start a token server for each Aurora MySQL cluster that accepts tokens.
+
+        The server runs until the cluster is deleted.
+        """
+        clusters = {item["DbClusterResourceId"]: item for item in self.region.store.view(CLUSTER).values()}
+        with self._lock:
+            for resource_id in set(self._token_servers) - set(clusters):
+                self._token_servers.pop(resource_id).close()
+            for resource_id, item in clusters.items():
+                is_needed = item["IAMDatabaseAuthenticationEnabled"] and engine_of(item).greets
+                if is_needed and resource_id not in self._token_servers and not self._closed:
+                    from aurora_lab.emulator.controlplane.iam_authentication.mysql_token_server import (
+                        TokenValidationServer,  # noqa: PLC0415 - rarely needed
+                    )
+
+                    folder = self.region.home.data / "clusters" / resource_id.lower()
+                    with suppress(OSError):  # the volume may be missing; the next change retries
+                        self._token_servers[resource_id] = TokenValidationServer(
+                            folder, partial(self._mysql_token_error, resource_id)
+                        )
+
+    def _mysql_token_error(self, resource_id: str, token: str, user: str) -> str:
+        cluster = find_cluster(self.region.store, resource_id)
+        if cluster is None or not cluster["IAMDatabaseAuthenticationEnabled"]:
+            return "IAM database authentication is not enabled."
+        return self._token_error(resource_id, cluster["DBClusterIdentifier"], token, user)
+
+    def _close_stale_listeners(self, existing: set[str]) -> None:
+        """Close the listeners of deleted instances."""
+        with self._lock:
+            stale = [self._listeners.pop(resource_id) for resource_id in set(self._listeners) - existing]
+        for listener in stale:
+            listener.close()
+
+    def _is_enabled(self, instance: Instance) -> bool:
+        if is_database(instance):
+            return bool(instance["IAMDatabaseAuthenticationEnabled"])
+        cluster = self.region.store.get(CLUSTER, instance["DBClusterIdentifier"])
+        return cluster is not None and bool(cluster["IAMDatabaseAuthenticationEnabled"])
+
+    def _ensure_listener(self, instance: Instance) -> IamAuthListener:
+        """Return the instance's listener. It is kept if IAM authentication is disabled, for open connections."""
+        # Imported late, because most regions don't need it.
+        from aurora_lab.emulator.controlplane.iam_authentication.listener import (  # noqa: PLC0415
+            IamAuthListener,
+            InstanceCallbacks,
+        )
+
+        resource_id = instance["DbiResourceId"]
+        with self._lock:
+            if resource_id not in self._listeners:
+                callbacks = InstanceCallbacks(
+                    lambda: self._server_address(resource_id),
+                    lambda user: self._needs_token(resource_id, user),
+                    lambda token, user: self._instance_token_error(resource_id, token, user),
+                    lambda user: self._lease_password(resource_id, user),
+                    lambda *details: self._log_refusal(resource_id, *details),
+                )
+                name = instance["DBInstanceIdentifier"]
+                listener = IamAuthListener(name, self.region.certificate, self.region.key, callbacks)
+                if self._closed:
+                    listener.close()
+                self._listeners[resource_id] = listener
+            return self._listeners[resource_id]
+
+    def _require_instance(self, resource_id: str) -> Instance:
+        """Raise RefusedError if the instance was deleted."""
+        if (instance := find_instance(self.region.store, resource_id)) is None:
+            raise _unavailable_error("the DB instance was deleted")
+        return instance
+
+    def _server_address(self, resource_id: str) -> Address:
+        return "127.0.0.1", self._require_instance(resource_id)["_lab"]["port"]
+
+    def _instance_token_error(self, resource_id: str, token: str, user: str) -> str:
+        return self._token_error(
+            resource_id, self._require_instance(resource_id).get("DBClusterIdentifier"), token, user
+        )
+
+    def _token_error(self, resource_id: str, cluster: str | None, token: str, user: str) -> str:
+        instance_names = {
+            item["DBInstanceIdentifier"]
+            for item in self.region.store.all(INSTANCE)
+            if item["DbiResourceId"] == resource_id
+            or (cluster and item.get("DBClusterIdentifier") == cluster)
+        }
+
+        def accepts_host(host: str) -> bool:
+            record = self.region.zone.find_record(host)
+            return record is not None and any(target.instance in instance_names for target in record.targets)
+
+        return token_rejection_reason(token, user, build_token_audience(self.region, accepts_host))
+
+    def _log_refusal(self, resource_id: str, user: str, database: str, message: str) -> None:
+        """Write the line that PostgreSQL would have logged if it had checked the token itself."""
+        instance = self._require_instance(resource_id)
+        layout = worker_of_instance(self.region, instance).plane.layout
+        timestamp = datetime.now(UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
+        line = f"{timestamp}:127.0.0.1:{user}@{database}:[{os.getpid()}]:FATAL:  {message}\n"
+        with (
+            suppress(OSError),
+            layout.server_log(server_of(instance).lower()).open("a", encoding="utf-8") as file,
+        ):
+            file.write(" ".join(line.splitlines()) + "\n")
+
+    def _needs_token(self, resource_id: str, user: str) -> bool:
+        instance = self._require_instance(resource_id)
+        with _translate_errors():
+            # Endpoints still resolve to the listener for a moment after IAM authentication is disabled.
+            if self._is_enabled(instance) and self._is_iam_member(instance, user):
+                return True
+            self._password_leases.restore_after_crash(
+                self._replication_group_id(resource_id), user, lambda: self._connect_to_writer(resource_id)
+            )
+        return False
+
+    def _is_iam_member(self, instance: Instance, user: str) -> bool:
+        with self._connect_as_admin(instance) as connection:
+            row = connection.execute(IS_IAM_MEMBER_SQL, (user,)).fetchone()
+        return row is not None and bool(row[0])
+
+    @contextmanager
+    def _lease_password(self, resource_id: str, user: str) -> Iterator[str]:
+        group_id = self._replication_group_id(resource_id)
+        with (
+            _translate_errors(),
+            self._password_leases.lease_password(
+                group_id, user, lambda: self._connect_to_writer(resource_id)
+            ) as password,
+        ):
+            if self._find_writer(resource_id)["DbiResourceId"] != resource_id:
+                self._wait_for_replay(resource_id)
+            yield password
+
+    def _wait_for_replay(self, resource_id: str) -> None:
+        """Wait until a reader has replayed the writer's current WAL. Raise RefusedError."""
+        with self._connect_to_writer(resource_id) as connection:
+            (lsn,) = connection.execute(
+                servers.build_end_of_wal_query(connection.info.server_version // 10_000)
+            ).fetchone() or ("0/0",)
+        replayed_sql = "SELECT pg_last_wal_replay_lsn() >= %s::pg_lsn"
+        with self._connect_as_admin(self._require_instance(resource_id)) as connection:
+            if not wait_until(
+                lambda: connection.execute(replayed_sql, (lsn,)).fetchone() == (True,),
+                REPLAY_TIMEOUT_SECONDS,
+                0.01,
+            ):
+                raise _unavailable_error("the reader is too far behind its writer")
+
+    def _find_writer(self, resource_id: str) -> Instance:
+        """Return the instance on which roles can be changed. Raise RefusedError."""
+        instance = self._require_instance(resource_id)
+        if is_database(instance):
+            while (source := source_of(instance)) is not None:
+                upstream = self.region.store.get(INSTANCE, source)
+                if upstream is None:
+                    break
+                instance = upstream
+            return instance
+        cluster = self.region.store.get(CLUSTER, instance["DBClusterIdentifier"])
+        name = cluster["_lab"]["writer"] if cluster is not None else None
+        upstream = self.region.store.get(INSTANCE, name) if name else None
+        if upstream is None:
+            raise _unavailable_error("the cluster has no writer in this Region: sign in with a password")
+        return upstream
+
+    def _replication_group_id(self, resource_id: str) -> str:
+        """Return the id of the cluster or replication group, whose instances share their users."""
+        instance = self._require_instance(resource_id)
+        if is_database(instance):
+            return str(instance["_lab"]["plane"])
+        cluster = self.region.store.get(CLUSTER, instance["DBClusterIdentifier"])
+        return str(cluster["DbClusterResourceId"]) if cluster is not None else resource_id
+
+    def _connect_to_writer(self, resource_id: str) -> psycopg.Connection[Any]:
+        return self._connect_as_admin(self._find_writer(resource_id))
+
+    def _connect_as_admin(self, instance: Instance) -> psycopg.Connection[Any]:
+        return worker_of_instance(self.region, instance).plane.connect(server_of(instance))
+
+
+@contextmanager
+def _translate_errors() -> Iterator[None]:
+    """Turn errors on the admin connection into a RefusedError for the client."""
+    try:
+        yield
+    except (ClusterError, psycopg.Error) as error:
+        raise _unavailable_error(str(error).strip().splitlines()[0]) from error
+
+
+def _unavailable_error(reason: str) -> RefusedError:
+    return RefusedError("57P03", "the DB instance is not accepting connections", reason)

@@ -1,0 +1,90 @@
+"""Decides whether an IAM auth token lets a database user log in."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+
+from aurora_lab.emulator.controlplane.pgwire.sigv4 import AuthToken, parse_auth_token
+from aurora_lab.emulator.controlplane.resources.documents import REGION
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+
+EXPIRED_TOKENS_KEY = "expired-tokens"
+TOKEN_SERVICE, TOKEN_ACTION = "rds-db", "connect"
+EARLIEST_TIME = datetime.min.replace(tzinfo=UTC)
+MAX_TOKEN_LIFETIME = timedelta(minutes=15)
+"""On the lab clock. AWS accepts no token for longer, whatever the token says."""
+MIN_TOKEN_LIFETIME = timedelta(seconds=10)
+"""In real time, for labs with a fast clock. A program needs time to connect, and tokens count whole seconds."""
+NEW_TOKEN_HINT = (
+    "Make a new one: generate_db_auth_token of boto3's client, or `aws rds generate-db-auth-token`."
+)
+
+
+@dataclass(frozen=True, slots=True)
+class TokenAudience:
+    """The server that a token must be valid for."""
+
+    region: str
+    accepts_host: Callable[[str], bool]
+    """Return whether a host name is one of the server's endpoints."""
+    to_real_seconds: Callable[[float], float]
+    """Converts a duration on the lab clock to real seconds."""
+    valid_from: datetime = EARLIEST_TIME
+    """Tokens signed before this time count as expired."""
+
+
+def build_token_audience(region: RegionState, accepts_host: Callable[[str], bool]) -> TokenAudience:
+    expired_before = (region.store.get(REGION, EXPIRED_TOKENS_KEY) or {}).get("before", 0)
+    return TokenAudience(
+        region.name, accepts_host, region.clock.real, datetime.fromtimestamp(expired_before, UTC)
+    )
+
+
+def expire_tokens(region: RegionState) -> None:
+    """Expire all tokens signed so far. This takes up to a second, because tokens count whole seconds."""
+    end = int(time.time()) + 1
+    region.store.put(REGION, EXPIRED_TOKENS_KEY, {"before": end})
+    time.sleep(max(0.0, end - time.time()))
+
+
+def token_rejection_reason(
+    token: str, user: str, audience: TokenAudience, now: datetime | None = None
+) -> str:
+    """Return why `token` does not let `user` log in now, or "" if it does."""
+    parsed = parse_auth_token(token)
+    if not parsed.is_auth_token:
+        return f"{user} signs in with an authentication token, not with a password. {NEW_TOKEN_HINT}"
+    return _scope_error(parsed, user, audience) or _expiry_or_signature_error(
+        parsed, audience, now or datetime.now(UTC)
+    )
+
+
+def _scope_error(parsed: AuthToken, user: str, audience: TokenAudience) -> str:
+    if parsed.params["Action"] != TOKEN_ACTION or not parsed.is_scoped_to(audience.region, TOKEN_SERVICE):
+        return f"The token is not for a DB instance in {audience.region}. {NEW_TOKEN_HINT}"
+    if (token_user := parsed.params.get("DBUser")) != user:
+        return f"The token is for the user {token_user}, not for {user}. {NEW_TOKEN_HINT}"
+    if not audience.accepts_host(parsed.host):
+        return f"The token is for the host {parsed.host}: name the endpoint that you connect to. {NEW_TOKEN_HINT}"
+    return ""
+
+
+def _expiry_or_signature_error(parsed: AuthToken, audience: TokenAudience, now: datetime) -> str:
+    try:
+        signed_at, lifetime = parsed.validity()
+    except ValueError:
+        return f"The token does not say until when it is good. {NEW_TOKEN_HINT}"
+    lifetime = min(lifetime, MAX_TOKEN_LIFETIME)
+    is_expired = (
+        signed_at
+        + max(timedelta(seconds=audience.to_real_seconds(lifetime.total_seconds())), MIN_TOKEN_LIFETIME)
+        < now
+    )
+    if is_expired or signed_at < audience.valid_from:
+        return f"The token has expired: it was good for {lifetime.total_seconds() / 60:g} minutes. {NEW_TOKEN_HINT}"
+    if not parsed.has_valid_signature(audience.region, TOKEN_SERVICE):
+        return "The token's signature does not match: it was changed, or signed with another secret."
+    return ""
