@@ -23,7 +23,7 @@ from aurora_lab.emulator.client.environment import activation_change
 from aurora_lab.emulator.client.launchers import configure_shell_clients
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo, default_home
 from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
-from aurora_lab.emulator.controlplane.store import StateError
+from aurora_lab.emulator.controlplane.store import StateFileError
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.disk import DISK_FULL_ERRNOS
 from aurora_lab.emulator.runtime.environment import Audience, replace_environment
@@ -31,7 +31,7 @@ from aurora_lab.emulator.runtime.environment import Audience, replace_environmen
 if TYPE_CHECKING:
     from rich.console import Console
 
-FAILURES = (RegionError, StateError, RuntimeUnavailableError, CourseError)
+FAILURES = (RegionError, StateFileError, RuntimeUnavailableError, CourseError)
 """Exceptions of lower layers whose messages are written for learners."""
 
 ROOM = 200 * 1024 * 1024

@@ -246,9 +246,9 @@ def _fail(prog_name: str, sentence: str, code: int = 1) -> NoReturn:
 def _show_version(ctx: click.Context, _parameter: click.Parameter, wanted: bool) -> None:
     """Like click's, but reads the package's source only if the version is asked for."""
     if wanted and not ctx.resilient_parsing:
-        from aurora_lab.emulator.controlplane.release import version  # noqa: PLC0415
+        from aurora_lab.emulator.controlplane.release import release_version  # noqa: PLC0415
 
-        click.echo(f"aurora-lab, version {version()}")
+        click.echo(f"aurora-lab, version {release_version()}")
         ctx.exit()
 
 

@@ -30,7 +30,7 @@ from filelock import FileLock
 from aurora_lab.course.cards import Card, Mood
 from aurora_lab.course.places import Entry
 from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.controlplane.state.clock import timestamp
+from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 
 PROGRESS = "progress.txt"
 HEAD = "# What you have solved in aurora-lab. Lines are added; delete one to have it open again.\n"
@@ -73,16 +73,16 @@ class Progress:
     def passed(self, exercise: str) -> None:
         """Note that an exercise is solved, once. Raises OSError."""
         if exercise not in self.done():
-            self._add(f"{exercise} {PASSED} {timestamp()}")
+            self._add(f"{exercise} {PASSED} {iso_timestamp()}")
 
     def asked(self, exercise: str, known: bool, now: datetime | None = None) -> None:
         """Note how the answer to an exercise's question was. Raises OSError."""
-        self._add(f"{exercise} {KNOWN if known else SLIPPED} {timestamp(now)}")
+        self._add(f"{exercise} {KNOWN if known else SLIPPED} {iso_timestamp(now)}")
 
     def begin_anew(self, lesson: str) -> None:
         """Nothing of a lesson counts as solved from now on. Raises OSError."""
         if any(name.startswith(f"{lesson}.") for name in self.done()):
-            self._add(f"{lesson} {ANEW} {timestamp()}")
+            self._add(f"{lesson} {ANEW} {iso_timestamp()}")
 
     def _add(self, line: str) -> None:
         self.path.parent.mkdir(parents=True, exist_ok=True)
@@ -200,13 +200,13 @@ class LessonRecord:
         def count(item: dict[str, Any]) -> None:
             item["tries"] = item.get("tries", 0) + 1
             item["mistakes"] = Counter(item.get("mistakes", {})) + Counter([mistake])
-            item["last"] = {"mistake": mistake, "at": timestamp()}
+            item["last"] = {"mistake": mistake, "at": iso_timestamp()}
 
         self._change(exercise, count)
 
     def passed(self, exercise: str) -> None:
         """Note the first pass."""
-        self._change(exercise, lambda item: item.setdefault("passed", timestamp()))
+        self._change(exercise, lambda item: item.setdefault("passed", iso_timestamp()))
 
     def hint(self, exercise: str, count: int) -> int:
         """The number (from 0) of the hint to show now."""

@@ -100,8 +100,8 @@ def load(more: Sequence[str] = ()) -> None:
 
     select_codec("rds")
     paginator_configs("rds")
-    release.version()  # of the code loaded now, even if the files change later
-    release.code()
+    release.release_version()  # of the code loaded now, even if the files change later
+    release.region_code_digest()
     with contextlib.suppress(RuntimeUnavailableError):
         find_binaries()
     for module in modules:

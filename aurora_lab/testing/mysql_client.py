@@ -54,7 +54,7 @@ def run(home: Home, program: str, arguments: Sequence[str], environment: Mapping
 def _path(home: Home, program: str, environment: Mapping[str, str]) -> str:
     """The learner's own program, or the lab's."""
     folders = environment.get("PATH", "").split(os.pathsep)
-    own = os.pathsep.join(folder for folder in folders if Path(folder) != home.programs)
+    own = os.pathsep.join(folder for folder in folders if Path(folder) != home.programs_folder)
     return shutil.which(program, path=own) or str(ensure_mysql_binaries(default_version()).path(program))
 
 

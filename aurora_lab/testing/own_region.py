@@ -25,7 +25,7 @@ from aurora_lab.emulator.controlplane.home import (
     DEFAULT_REGION,
     DUMMY_KEY,
     DUMMY_SECRET,
-    MEMORY,
+    SHARED_MEMORY_DIR,
     Home,
     RegionInfo,
 )
@@ -38,7 +38,7 @@ from aurora_lab.emulator.runtime.package_cache import cache_folder
 def new_home(name: str, *, memory: bool) -> Home:
     """An empty home in a temporary folder; in memory, if asked for and possible."""
     clean_up_orphans()
-    base = str(MEMORY) if memory and MEMORY.is_dir() else tempfile.gettempdir()
+    base = str(SHARED_MEMORY_DIR) if memory and SHARED_MEMORY_DIR.is_dir() else tempfile.gettempdir()
     folder = Path(tempfile.mkdtemp(prefix=ownership.temp_prefix(name, base), dir=base))
     folder.chmod(0o755)
     return Home(folder / "home")

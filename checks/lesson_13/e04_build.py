@@ -2,7 +2,7 @@ from collections import Counter
 
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import Document, RegionView
-from aurora_lab.emulator.controlplane.metadata.engines import SERVERLESS
+from aurora_lab.emulator.controlplane.metadata.instance_classes import SERVERLESS_CLASS
 from aurora_lab.models.billing import ClusterUsage
 
 from ..looks import cluster_of, names
@@ -132,13 +132,13 @@ def check_build(region: RegionView, evidence: Evidence) -> Passed:
     small = [name for name, item in instances.items() if not _fits(cluster, item)]
     if small:
         raise Mistake(
-            "small" if instances[small[0]]["DBInstanceClass"] == SERVERLESS else "small-class",
+            "small" if instances[small[0]]["DBInstanceClass"] == SERVERLESS_CLASS else "small-class",
             f"{names(small)} can't reach {RUSH_GIB} GiB.",
             f"{RUSH_GIB} GiB during rush hour, for each instance that might become the writer.",
             "That's what your plan says, but the class is too small for the brief. Solve 13.3 first.",
         )
     least = (cluster.get("ServerlessV2ScalingConfiguration") or {}).get("MinCapacity", 0)
-    if SERVERLESS in sizes and least > (lowest := _lowest(usage)):
+    if SERVERLESS_CLASS in sizes and least > (lowest := _lowest(usage)):
         raise Mistake(
             "high-minimum",
             f"`MinCapacity` is {least:g}.",
@@ -175,7 +175,7 @@ def _storage(cluster: Document) -> bool:
 
 def _fits(cluster: Document, instance: Document) -> bool:
     """Whether an instance can have the memory of the rush."""
-    if instance["DBInstanceClass"] == SERVERLESS:
+    if instance["DBInstanceClass"] == SERVERLESS_CLASS:
         scaling = cluster.get("ServerlessV2ScalingConfiguration") or {}
         return bool(scaling.get("MaxCapacity", 0) * 2 >= RUSH_GIB)
     return provisioned_fits(instance["DBInstanceClass"])

@@ -10,7 +10,7 @@ from typing import Any
 
 from aurora_lab.course.exercises import Evidence, Mistake, need
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.emulator.controlplane.metadata.engines import SERVERLESS, instance_class
+from aurora_lab.emulator.controlplane.metadata.instance_classes import SERVERLESS_CLASS, vcpus_and_memory
 from aurora_lab.models.billing import ClusterUsage, Curve, bill
 from aurora_lab.models.plan import PlanError, read_plan
 from aurora_lab.models.price_book import PriceBookError, price_book
@@ -56,7 +56,7 @@ def the_plan(evidence: Evidence) -> tuple[ClusterUsage, Fraction]:
 
 def provisioned_fits(size: str) -> bool:
     """Whether an instance class has the memory that the rush needs."""
-    found = instance_class(size)
+    found = vcpus_and_memory(size)
     return found is not None and found[1] >= RUSH_GIB * GIB
 
 
@@ -68,7 +68,7 @@ def planned(usage: ClusterUsage) -> tuple[Counter[str], int]:
         enough(item.capacity, FIRST_DAY) and enough(item.capacity, LAST_DAY) for item in usage.serverless
     )
     sizes = Counter(item.spans[0].size for item in usage.instances)
-    return sizes + Counter({SERVERLESS: len(usage.serverless)}), fit
+    return sizes + Counter({SERVERLESS_CLASS: len(usage.serverless)}), fit
 
 
 def enough(capacity: Curve | None, day: int) -> bool:

@@ -25,7 +25,7 @@ from psycopg import sql
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import DEFAULT_REGION, DUMMY_KEY, DUMMY_SECRET, Home
 from aurora_lab.emulator.controlplane.resources.documents import REGION
-from aurora_lab.emulator.controlplane.state.region_state import load_identity
+from aurora_lab.emulator.controlplane.state.identity import load_identity
 from aurora_lab.emulator.controlplane.store import Store
 from aurora_lab.emulator.endpoints import names
 from aurora_lab.emulator.runtime.timeouts import wait_or_raise
@@ -101,7 +101,7 @@ def parameters(arguments: Sequence[str]) -> dict[str, str]:
 
 def start(home: Home, cluster: str) -> int:
     """Start the region, which other machines can reach. Returns its process id. Raises RegionError."""
-    home.close_to_others()
+    home.ensure_private()
     if not home.state.exists():
         with closing(Store(home.state)) as store:
             store.put(REGION, "self", {**asdict(load_identity(store)), "dns_id": DNS_ID})

@@ -20,7 +20,7 @@ from aurora_lab.course.views import picture
 from aurora_lab.course.views.picture import draw
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.controlplane.lab_api.fault_words import asked
+from aurora_lab.emulator.controlplane.lab_api.fault_requests import build_fault_request
 from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_or_raise
 from aurora_lab.testing.cluster import CLASS, ENGINE
 from aurora_lab.testing.own_region import aws, own_region
@@ -82,7 +82,9 @@ def _failover(home: Home, homes: dict[str, str], zone: str) -> list[Moment]:
     moments = [(0.0, _look(home))]
     began, patience = time.monotonic(), StallTimeout(30)
     with ThreadPoolExecutor(1) as thread:
-        failing = thread.submit(client.call_lab_api, home, "fault", asked("az", zone, None, None))
+        failing = thread.submit(
+            client.call_lab_api, home, "fault", build_fault_request("az", zone, None, None)
+        )
         while not (failing.done() and _is_well(moments[-1][1], zone)):
             if (now := _look(home)) != moments[-1][1]:
                 moments.append((time.monotonic() - began, now))

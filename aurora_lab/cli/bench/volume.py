@@ -22,7 +22,7 @@ import psycopg
 from aurora_lab.cli.bench.region import seconds_of
 from aurora_lab.cli.bench.sql import Login, login, pgbench, rate, ways
 from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.controlplane.state.region_state import load_identity
+from aurora_lab.emulator.controlplane.state.identity import load_identity
 from aurora_lab.emulator.controlplane.store import Store
 from aurora_lab.emulator.dataplane.connections import connect
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES, QUORUM_COMMIT_STANDBYS

@@ -22,7 +22,7 @@ from aurora_lab.course.places import find_places
 from aurora_lab.course.progress import PROGRESS, LessonRecord, Progress
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.controlplane.orphans import end_servers
+from aurora_lab.emulator.controlplane.orphans import stop_orphans
 
 
 @click.command("reset")
@@ -72,7 +72,7 @@ def _reset_region(home: Home, yes: bool) -> None:
         )
     client.stop_region(home)
     # A region that died may have left servers, which would go on writing to the moved files.
-    end_servers(home)
+    stop_orphans(home)
     stamp = f"{datetime.now().astimezone():%Y-%m-%d-%H%M%S}"
     moved = [_move_aside(folder, stamp) for folder in _folders(home)]
     if (solved := moved[-1] / PROGRESS).is_file():

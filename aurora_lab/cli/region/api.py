@@ -10,8 +10,9 @@ from botocore import xform_name
 
 from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.typed import say
-from aurora_lab.emulator.controlplane.interfaces import PROVIDERS, Decided, members, operations
-from aurora_lab.emulator.controlplane.parameters.effects import ONLY_RECORDED
+from aurora_lab.emulator.controlplane.api_coverage import ParameterSupport, action_support, parameter_support
+from aurora_lab.emulator.controlplane.interfaces import PROVIDERS
+from aurora_lab.emulator.controlplane.parameters.effects import STORED_ONLY_PARAMETERS
 
 WIDTH = 100
 SETTING_PARAMETERS = ("ModifyDBClusterParameterGroup", "ModifyDBParameterGroup")
@@ -28,19 +29,21 @@ def api_command(action: str | None) -> None:
         _lacking()
         return
     service, name = _find(action)
-    if not operations(service)[name]:
+    if not action_support(service)[name]:
         raise CommandError(
             f"{name} is not offered by this local region. `aurora-lab api` lists all such actions."
         )
-    for decided in members(service, name):
+    for decided in parameter_support(service, name):
         _show(f"{name}, for {decided.product}" if decided.product else name, decided)
     if name in SETTING_PARAMETERS:
-        click.echo(f"  parameters that no server here obeys:\n{_wrapped(', '.join(sorted(ONLY_RECORDED)))}\n")
+        click.echo(
+            f"  parameters that no server here obeys:\n{_wrapped(', '.join(sorted(STORED_ONLY_PARAMETERS)))}\n"
+        )
 
 
 def _lacking() -> None:
     for service in PROVIDERS:
-        here = operations(service)
+        here = action_support(service)
         lacking = sorted(name for name, is_here in here.items() if not is_here)
         click.echo(f"aws {service}: {len(here) - len(lacking)} of {len(here)} actions are here. Not here:")
         click.echo(_wrapped(", ".join(lacking)) + "\n")
@@ -49,7 +52,9 @@ def _lacking() -> None:
 
 def _find(action: str) -> tuple[str, str]:
     """An action's service, and its name in AWS's spelling. Raises CommandError."""
-    known = {xform_name(name, "-"): (service, name) for service in PROVIDERS for name in operations(service)}
+    known = {
+        xform_name(name, "-"): (service, name) for service in PROVIDERS for name in action_support(service)
+    }
     asked = action.lower().replace("_", "-") if {"-", "_"} & set(action) else xform_name(action, "-")
     by_letters = {name.replace("-", ""): where for name, where in known.items()}
     found = known.get(asked) or by_letters.get(action.lower())
@@ -64,9 +69,9 @@ def _find(action: str) -> tuple[str, str]:
     return found
 
 
-def _show(title: str, decided: Decided) -> None:
+def _show(title: str, decided: ParameterSupport) -> None:
     click.echo(f"{title}\n")
-    for heading, names in (("done", decided.done), ("recorded, and shown back", decided.recorded)):
+    for heading, names in (("done", decided.implemented), ("recorded, and shown back", decided.recorded)):
         if names:
             click.echo(f"  {heading}:\n{_wrapped(', '.join(sorted(names)))}\n")
     for heading, why in (

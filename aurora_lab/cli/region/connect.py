@@ -22,8 +22,8 @@ from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import endpoint_ip_addresses
 from aurora_lab.emulator.client.environment import EnvironmentChange, activation_change, deactivation_change
 from aurora_lab.emulator.client.launchers import configure_shell_clients
-from aurora_lab.emulator.controlplane.dsql.access import new_token
-from aurora_lab.emulator.controlplane.engines.known import engine_of
+from aurora_lab.emulator.controlplane.dsql.auth_tokens import generate_admin_token
+from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from aurora_lab.emulator.endpoints import hosts_file
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
@@ -181,11 +181,11 @@ def psql_command(
     state = client.region_status(home)
     described = describe(state, cluster)
     host = host_of(described, endpoint)
-    engine = engine_of(str(described.get("engine_version")))
-    if engine.client != "psql":
+    engine = get_engine(str(described.get("engine_version")))
+    if engine.client_program != "psql":
         raise CommandError(
-            f"{described['id']} is {engine.product}, and psql speaks to PostgreSQL. "
-            f"Try: aurora-lab {engine.client} {described['id']}"
+            f"{described['id']} is {engine.display_name}, and psql speaks to PostgreSQL. "
+            f"Try: aurora-lab {engine.client_program} {described['id']}"
         )
     username = username or str(described["master_username"])
     dbname = dbname or str(described.get("database") or "postgres")
@@ -195,7 +195,7 @@ def psql_command(
     environment = activation_change(home, found, tools, os.environ).apply(os.environ)
     if described in (state.get("dsql") or []) and username == described["master_username"]:
         with isolated_environment():
-            environment["PGPASSWORD"] = new_token(host, found.region)
+            environment["PGPASSWORD"] = generate_admin_token(host, found.region)
     words = ["-h", host, "-p", str(described["port"]), "-U", username, "-d", dbname, *ctx.meta[WORDS]]
     _run([str(tools / "psql"), *words], environment)
 
@@ -287,7 +287,7 @@ def mysql_command(
     home = context.home(region)
     context.info(home)
     found = describe(client.region_status(home), cluster)
-    if (tool := engine_of(str(found.get("engine_version"))).client) != "mysql":
+    if (tool := get_engine(str(found.get("engine_version"))).client_program) != "mysql":
         raise CommandError(f"{found['id']} is no Aurora MySQL cluster. Try: aurora-lab {tool} {found['id']}")
     words = [
         "-h",

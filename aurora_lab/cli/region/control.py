@@ -14,8 +14,8 @@ from aurora_lab.cli.region.connect import USE, ancestors, detect
 from aurora_lab.cli.typed import say
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.launchers import configure_shell_clients
-from aurora_lab.emulator.controlplane.notices import take_notices
-from aurora_lab.emulator.controlplane.state.clock import timestamp
+from aurora_lab.emulator.controlplane.startup_notices import pop_startup_notices
+from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 
 
 @click.command("start")
@@ -31,7 +31,7 @@ def start_command(runtime: str, scale: float | None) -> None:
     info = context.start(home, runtime, scale)
     configure_shell_clients(home, info, os.environ)  # for shells that are still open
     click.echo(f"The region {info.region} is ready ({info.runtime} runtime): {info.url}")
-    for notice in take_notices(home):
+    for notice in pop_startup_notices(home):
         click.echo(notice)
     say(f"To use it in this shell: {USE[detect(ancestors())]}")
 
@@ -72,7 +72,7 @@ def events_command(minutes: int, as_json: bool, region: str | None) -> None:
     """List what happened to clusters and instances lately, oldest first."""
     home = context.home(region)
     context.info(home)
-    since = timestamp(datetime.now(UTC) - timedelta(minutes=minutes))
+    since = iso_timestamp(datetime.now(UTC) - timedelta(minutes=minutes))
     # Times of this form sort as text.
     events = [event for event in client.call_lab_api(home, "events") if event["at"] >= since]
     if as_json:

@@ -9,8 +9,12 @@ from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.options import home_option, one_region_option
 from aurora_lab.cli.typed import say
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.clusters.replica_lag import DEFAULT_MS, MOST_MS
-from aurora_lab.emulator.controlplane.lab_api.fault_words import DEFAULT_ACTIONS, asked, sentence
+from aurora_lab.emulator.controlplane.clusters.replica_lag import DEFAULT_REPLICA_LAG_MS, MAX_REPLICA_LAG_MS
+from aurora_lab.emulator.controlplane.lab_api.fault_requests import (
+    DEFAULT_ACTIONS,
+    build_fault_request,
+    format_fault_result,
+)
 
 WORDS = ("kill", "pause", "cut", "destroy", "undo")
 
@@ -41,8 +45,8 @@ def fault_command(
     action = action or word  # as lab.fault("az", "us-west-2a", "undo") has it
     home = context.home(region)
     context.info(home)
-    done = client.call_lab_api(home, "fault", asked(kind, name, action, cluster))
-    click.echo(sentence(done))
+    done = client.call_lab_api(home, "fault", build_fault_request(kind, name, action, cluster))
+    click.echo(format_fault_result(done))
     if done["action"] == "undo":
         return
     say("See what that means with `aurora-lab status`.")
@@ -52,7 +56,7 @@ def fault_command(
 
 
 @click.command("lag")
-@click.argument("milliseconds", type=click.IntRange(0, MOST_MS), required=False)
+@click.argument("milliseconds", type=click.IntRange(0, MAX_REPLICA_LAG_MS), required=False)
 @click.option("--global", "between_regions", is_flag=True, help="Until a commit arrives in another Region.")
 @home_option
 def lag_command(milliseconds: int | None, between_regions: bool) -> None:
@@ -66,5 +70,5 @@ def lag_command(milliseconds: int | None, between_regions: bool) -> None:
         click.echo(f"{what[0].upper()}{what[1:]} {now} ms after it was made.")
     else:
         now = client.call_lab_api(home, f"{which}-lag", {"milliseconds": milliseconds})["milliseconds"]
-        default = "" if between_regions else f" (the default is {DEFAULT_MS} ms)"
+        default = "" if between_regions else f" (the default is {DEFAULT_REPLICA_LAG_MS} ms)"
         click.echo(f"From now on {what} {now} ms after it was made{default}.")

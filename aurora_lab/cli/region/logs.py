@@ -16,7 +16,11 @@ from aurora_lab.cli.harmless import harmless
 from aurora_lab.cli.options import home_option
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE
-from aurora_lab.emulator.controlplane.server_logs.files import PIECE, last_lines, log_of
+from aurora_lab.emulator.controlplane.server_logs.files import (
+    SCAN_CHUNK_BYTES,
+    read_last_lines,
+    server_log_path,
+)
 from aurora_lab.emulator.controlplane.store import Store
 
 LOOK_EVERY_SECONDS = 0.3
@@ -35,7 +39,7 @@ def logs_command(instance: str | None, lines: int, follow: bool) -> None:
         raise CommandError(f"There is no log yet: {path} does not exist.")
     with path.open("rb") as file:
         end = file.seek(0, os.SEEK_END)
-        _show(last_lines(file, 0, end, lines))
+        _show(read_last_lines(file, 0, end, lines))
         if follow:
             file.seek(end)
             _follow(path, file)
@@ -52,7 +56,7 @@ def _follow(path: Path, file: BinaryIO) -> None:
     """Show what is added to an open log, until `path` is another log."""
     while True:
         replaced = _replaced(path, file)  # asked first, so that the old log's last lines are shown
-        while text := b"".join(file.readlines(PIECE)):
+        while text := b"".join(file.readlines(SCAN_CHUNK_BYTES)):
             _show(text)
         if replaced:
             return
@@ -71,7 +75,7 @@ def _server_log(home: Home, instance: str) -> Path:
         raise CommandError(
             f"There is no instance {instance!r}. Those there are: {', '.join(there) or 'none'}."
         )
-    return log_of(home, found, cluster)
+    return server_log_path(home, found, cluster)
 
 
 def _replaced(path: Path, file: BinaryIO) -> bool:

@@ -20,7 +20,7 @@ from aurora_lab.course.views import words
 from aurora_lab.course.views.words import position
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
-from aurora_lab.emulator.controlplane.engines.known import engine_of
+from aurora_lab.emulator.controlplane.engines.registry import get_engine
 
 WIDE = 100
 """The width from which every column is shown, in characters."""
@@ -97,7 +97,7 @@ def _show_cluster(cluster: Mapping[str, Any], console: Console) -> None:
     title = Text.assemble(
         ("Cluster ", "bold"),
         (str(cluster["id"]), "bold cyan"),
-        f"  {engine_of(version).product} {version}  ",
+        f"  {get_engine(version).display_name} {version}  ",
         _status(cluster.get("status")),
     )
     console.print(title)

@@ -12,7 +12,7 @@ from aurora_lab.cli.torture.region import CLUSTER, UNANSWERED
 from aurora_lab.cli.torture.restores import GONE, Restore, already
 from aurora_lab.cli.torture.single_primary import RETENTION_DAYS, SinglePrimaryArena
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.dsql.clusters import USER, server_name
+from aurora_lab.emulator.controlplane.dsql.documents import MASTER_USER, server_resource_id
 from aurora_lab.emulator.runtime import processes
 from aurora_lab.testing.own_region import aws
 from aurora_lab.testing.pulse import Session
@@ -37,7 +37,7 @@ class DsqlArena(SinglePrimaryArena):
 
     @property
     def backup_folder(self) -> Path:
-        return self.home.bucket / "dsql-backups" / server_name(self.identifier)
+        return self.home.bucket / "dsql-backups" / server_resource_id(self.identifier)
 
     def status(self) -> dict[str, Any]:
         (shown,) = (item for item in client.region_status(self.home)["dsql"] if item["id"] == self.identifier)
@@ -53,7 +53,7 @@ class DsqlArena(SinglePrimaryArena):
 
     def server_ports(self) -> dict[str, int]:
         for _, data in list(processes.find_postmasters(self.home.data.resolve())):
-            if data.name == server_name(self.identifier) and (found := processes.read_pid_file(data)):
+            if data.name == server_resource_id(self.identifier) and (found := processes.read_pid_file(data)):
                 return {CLUSTER: found.port}
         return {}
 
@@ -62,7 +62,7 @@ class DsqlArena(SinglePrimaryArena):
 
     def connect(self, host: str = "", **options: Any) -> Any:
         token = self.dsql.generate_db_connect_admin_auth_token(host, self.info.region)
-        return super().connect(host, user=USER, password=token, **options)
+        return super().connect(host, user=MASTER_USER, password=token, **options)
 
     def stop_source(self) -> None:
         self.dsql.delete_cluster(identifier=self.identifier)

@@ -437,7 +437,7 @@ class MySqlErrands:
         finally:
             told.cancel()
         with suppress(PermissionError):  # a home that is somebody else's
-            self._home.programs.mkdir(exist_ok=True)
-            write_mysql_launchers(self._home.programs)
+            self._home.programs_folder.mkdir(exist_ok=True)
+            write_mysql_launchers(self._home.programs_folder)
         to_stdout(f"MySQL {version} is here.")
         return True

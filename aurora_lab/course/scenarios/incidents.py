@@ -16,7 +16,12 @@ from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.waiting import left_after, signs_of
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.controlplane.lab_api.fault_words import ACTIONS, DEFAULT_ACTIONS, asked, sentence
+from aurora_lab.emulator.controlplane.lab_api.fault_requests import (
+    ACTION_DESCRIPTIONS,
+    DEFAULT_ACTIONS,
+    build_fault_request,
+    format_fault_result,
+)
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 HEAD_START = 0.5
@@ -45,12 +50,17 @@ def cause(home: Home, kind: str, name: str, action: str | None, cluster: str | N
     """Break something, as `lab.fault` does. Raises CourseError, RegionError."""
     if kind not in DEFAULT_ACTIONS:
         raise CourseError(f"A fault must be one of {', '.join(DEFAULT_ACTIONS)}.")
-    if action not in (None, *ACTIONS):
-        raise CourseError(f"The action must be one of {', '.join(ACTIONS)}.")
+    if action not in (None, *ACTION_DESCRIPTIONS):
+        raise CourseError(f"The action must be one of {', '.join(ACTION_DESCRIPTIONS)}.")
     if kind == "region" and action != "undo":
         lab_global.let_writers_arrive(name)
     caused.append(f"{kind} {name}")
-    return Card(Mood.NOTE, sentence(client.call_lab_api(home, "fault", asked(kind, name, action, cluster))))
+    return Card(
+        Mood.NOTE,
+        format_fault_result(
+            client.call_lab_api(home, "fault", build_fault_request(kind, name, action, cluster))
+        ),
+    )
 
 
 class Tries(list[tuple[float, str]]):

@@ -10,8 +10,8 @@ from pathlib import Path
 import psutil
 
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.home import MEMORY, Home
-from aurora_lab.emulator.controlplane.orphans import end_servers, kill_orphans
+from aurora_lab.emulator.controlplane.home import SHARED_MEMORY_DIR, Home
+from aurora_lab.emulator.controlplane.orphans import kill_orphans, stop_orphans
 from aurora_lab.emulator.endpoints import hosts_file
 from aurora_lab.emulator.runtime import ownership, package_cache
 
@@ -24,7 +24,7 @@ that had to be overwritten.
 def clean_up_orphans() -> None:
     """Stop the programs and regions whose owners have died, and remove their folders."""
     packages = {folder / "packages" for folder in (package_cache.cache_folder(), package_cache.SHARED_CACHE)}
-    folders = {Path(tempfile.gettempdir()), Path("/tmp"), MEMORY, *packages}
+    folders = {Path(tempfile.gettempdir()), Path("/tmp"), SHARED_MEMORY_DIR, *packages}
     visited: set[Path] = set()
     # Repeat, because a process that was just stopped may itself have been an owner.
     while orphans := set(ownership.find_orphaned_paths(folders)) - visited:
@@ -42,7 +42,7 @@ def destroy_temporary_region(home: Home) -> None:
     """
     info = home.info()
     if not client.stop_region(home) and info is not None:
-        end_servers(home, (info.runtime,))
+        stop_orphans(home, (info.runtime,))
     kill_orphans(home.data)
     shutil.rmtree(home.data, ignore_errors=True)
 
@@ -53,7 +53,7 @@ def _remove_orphan(path: Path) -> None:
             home = Home(folder)
             with suppress(client.RegionError, OSError, psutil.Error):
                 client.stop_region(home)
-                end_servers(home)
+                stop_orphans(home)
             shutil.rmtree(home.data, ignore_errors=True)
     with suppress(OSError, psutil.Error):
         kill_orphans(path)

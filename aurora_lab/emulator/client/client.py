@@ -22,8 +22,8 @@ import psutil
 from filelock import FileLock, Timeout
 
 from aurora_lab.emulator.controlplane.home import TOKEN_HEADER, Home, RegionInfo
-from aurora_lab.emulator.controlplane.orphans import end_servers
-from aurora_lab.emulator.controlplane.release import code
+from aurora_lab.emulator.controlplane.orphans import stop_orphans
+from aurora_lab.emulator.controlplane.release import region_code_digest
 from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
 from aurora_lab.emulator.runtime.environment import PYTHON_COMMAND, internal_environment
 from aurora_lab.emulator.runtime.package_cache import cache_folder
@@ -154,7 +154,7 @@ def start_region(
     """
     timeout = StallTimeout(START_STALL_SECONDS)
     try:
-        home.close_to_others()
+        home.ensure_private()
     except OSError as error:
         raise RegionError(
             f"The home {home.folder} cannot be made ({error.strerror}). Choose another one with --home."
@@ -200,7 +200,7 @@ def stop_region(home: Home) -> bool:
             raise RegionError(
                 f"The region (process {info.pid}) could not be stopped; {home.log} may say why."
             )
-        end_servers(home, (info.runtime,))
+        stop_orphans(home, (info.runtime,))
     with contextlib.suppress(psutil.Error):
         process.wait(0)
     return True
@@ -443,9 +443,9 @@ def upgrade_region(home: Home, progress: ProgressCallback = lambda _step: None) 
 def _compare_release(info: RegionInfo, status: dict[str, Any]) -> ReleaseAge:
     releases = status.get("releases") or []
     # Without its token (in a graded notebook) a region can't be stopped, and an unhealthy one reports no release.
-    if not info.token or not status or releases[-1:] == [code()]:
+    if not info.token or not status or releases[-1:] == [region_code_digest()]:
         return ReleaseAge.SAME
-    return ReleaseAge.LATER if code() in releases else ReleaseAge.EARLIER
+    return ReleaseAge.LATER if region_code_digest() in releases else ReleaseAge.EARLIER
 
 
 def _count_connections(status: dict[str, Any]) -> int:

@@ -93,7 +93,7 @@ def activation_change(
         values[NODE_CA_VARIABLE] = str(home.ca_file)
     if audience is Audience.NOTEBOOK:
         values |= notebook_variables(environ)
-    folders = [str(home.programs), *program_folders(tools)]
+    folders = [str(home.programs_folder), *program_folders(tools)]
     if audience is Audience.PROGRAM:
         path = list(dict.fromkeys([folders[0], *_program_path(environ), *folders]))
     else:

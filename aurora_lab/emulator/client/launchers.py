@@ -63,8 +63,8 @@ def configure_shell_clients(home: Home, info: RegionInfo, environ: Mapping[str, 
     """
     file = Path(home.environment(info)["AWS_CONFIG_FILE"])
     with suppress(PermissionError):
-        update_aws_launcher(home.programs, environ)
-        write_mysql_launchers(home.programs)
+        update_aws_launcher(home.programs_folder, environ)
+        write_mysql_launchers(home.programs_folder)
         old_text = file.read_text(encoding="utf-8") if file.exists() else ""
         text = LEGACY_PLUGIN_ENTRY.sub("", old_text)
         for header, marker, lines in (

@@ -23,7 +23,7 @@ from typing import Any, Final, Protocol
 from botocore.exceptions import BotoCoreError, ClientError
 
 from aurora_lab.emulator.client.client import RegionError
-from aurora_lab.emulator.controlplane.state.clock import timestamp
+from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.metrics import NAMESPACE
 from aurora_lab.models.billing import ClusterUsage, Curve, Instance, Serverless, Span, Support, support_on
 
@@ -240,7 +240,7 @@ class _MetricCurves:
                 continue
             start, end = (
                 _to_lab_hours(span["start"], self._lab_time),
-                _to_lab_hours(span["end"] or timestamp(self._end), self._lab_time),
+                _to_lab_hours(span["end"] or iso_timestamp(self._end), self._lab_time),
             )
             span_samples = [(hour, acus) for hour, acus in samples if start <= hour < end]
             if span_samples:

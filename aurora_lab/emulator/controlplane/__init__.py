@@ -1,1 +1,1 @@
-"""The control plane: the AWS API, its resources and the work behind them."""
+"""The control plane: the AWS API, the stored resources and their controllers."""

@@ -1,4 +1,10 @@
-"""CloudWatch alarms that users create, on the region's own metrics and on theirs."""
+"""Evaluates user-created CloudWatch alarms, persists them, and notifies SNS topics of state changes.
+
+Alarms may watch the region's metrics or custom ones. They are copied to the state file, because moto loses them when
+its process ends. Application Auto Scaling manages its own alarms (see `autoscaling/`).
+
+AWS doesn't fully document state reasons or SNS messages, so their texts and fields follow real messages.
+"""
 
 from __future__ import annotations
 
@@ -12,139 +18,154 @@ from functools import cache
 from typing import Any, ClassVar, Final
 
 from aurora_lab.emulator.controlplane.api.models import load_partitions
-from aurora_lab.emulator.controlplane.autoscaling.keeper import FASTEST_SECONDS
-from aurora_lab.emulator.controlplane.notifications import Keeping, Notice, Notifications, note, plain, show
+from aurora_lab.emulator.controlplane.autoscaling.alarms import MIN_SAMPLE_INTERVAL_SECONDS
+from aurora_lab.emulator.controlplane.notifications.messages import SnsMessage
+from aurora_lab.emulator.controlplane.notifications.persistence import (
+    MotoPersister,
+    json_attributes,
+    persist_moto_resources,
+    restore_moto_resources,
+)
+from aurora_lab.emulator.controlplane.notifications.publisher import EventPublisher
 from aurora_lab.emulator.controlplane.state.clock import LabClock
-from aurora_lab.emulator.controlplane.state.part import WatchingPart
+from aurora_lab.emulator.controlplane.state.component import ReconcilingComponent
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind
 from aurora_lab.models.metric_alarm import BEYOND, evaluation_range, judge
 from aurora_lab.models.target_tracking import AlarmState
 
-# Keeps alarms when the region ends, because moto loses them with its process.
-#
-# Application Auto Scaling keeps its own alarms (`autoscaling/keeper.py`).
-
 ALARM: Final = Kind[Document]("MetricAlarm")
-ACTIONS = ("alarm_actions", "ok_actions", "insufficient_data_actions")
-TIMES = ("configuration_updated_timestamp", "state_updated_timestamp")
+ACTION_ATTRIBUTES = ("alarm_actions", "ok_actions", "insufficient_data_actions")
+TIMESTAMP_ATTRIBUTES = ("configuration_updated_timestamp", "state_updated_timestamp")
 
-
-def peoples_alarms(backend: Any) -> list[Any]:
-    """The alarms in moto's CloudWatch that users have created."""
-    return [item for item in backend.alarms.values() if ":scalingPolicy:" not in "".join(item.alarm_actions)]
-
-
-def _found(backend: Any) -> Mapping[str, Document]:
-    return {
-        alarm.name: {
-            **plain(alarm),
-            **{name: list(getattr(alarm, name)) for name in ACTIONS},
-            **{name: getattr(alarm, name).isoformat() for name in TIMES},
-            "dimensions": [{"Name": each.name, "Value": each.value} for each in alarm.dimensions],
-            "tags": backend.tagger.get_tag_dict_for_resource(alarm.alarm_arn),
-        }
-        for alarm in peoples_alarms(backend)
-    }
-
-
-def _make(backend: Any, kept: Document) -> None:
-    put = inspect.unwrap(backend.put_metric_alarm)
-    tags = [{"Key": key, "Value": value} for key, value in kept["tags"].items()]
-    asked = {name: kept[name] for name in inspect.signature(put).parameters if name in kept}
-    alarm = put(**{**asked, "tags": tags})
-    state = {name: value for name, value in kept.items() if name.startswith("state_")}
-    vars(alarm).update(state, **{name: datetime.fromisoformat(kept[name]) for name in TIMES})
-
-
-ALARMS: Final = (Keeping(ALARM, _found, _make),)
-# The values that an alarm of moto's CloudWatch evaluates: one point for each period, the newest last.
-#
-# An alarm's periods are seconds of the lab clock, as those of reader scaling are. The region measures once in a lab
-# minute, give or take a little, so periods are counted back from the newest sample: it lies in the middle of a
-# minute.
-
-
-@dataclass(frozen=True, slots=True)
-class Point:
-    """The metric's value in one period."""
-
-    at: datetime
-    """When the period began."""
-    value: float
-
-
-def lab_minute(clock: LabClock) -> timedelta:
-    """The real length of a lab minute, but at least the second between two measurements."""
-    return timedelta(seconds=max(clock.real(60), FASTEST_SECONDS))
-
-
-def points(alarm: Any, metric_data: Sequence[Any], minute: timedelta, now: datetime) -> list[Point | None]:
-    """One point for each period. `metric_data` and its times are moto's: in UTC, without a zone."""
-    samples = [item for item in metric_data if _is_of(alarm, item) and item.timestamp <= now]
-    count, period = evaluation_range(alarm.evaluation_periods), minute * alarm.period / 60
-    if not samples:
-        return [None] * count
-    end = max(item.timestamp for item in samples) + minute / 2
-    # One more sample may be on its way; earlier periods without a sample have no point.
-    end += period * max(0, (now - end - minute) // period)
-    begins = [end - period * number for number in range(count, 0, -1)]
-    return [
-        _point(alarm, begin, [item for item in samples if begin < item.timestamp <= begin + period])
-        for begin in begins
-    ]
-
-
-def _is_of(alarm: Any, item: Any) -> bool:
-    return (
-        (item.namespace, item.name) == (alarm.namespace, alarm.metric_name)
-        and alarm.unit in (None, item.unit)
-        and _dimensions(item) == _dimensions(alarm)
-    )
-
-
-def _dimensions(thing: Any) -> set[tuple[str, str]]:
-    return {(each.name, each.value) for each in thing.dimensions}
-
-
-def _point(alarm: Any, begin: datetime, samples: Sequence[Any]) -> Point | None:
-    if not samples:
-        return None
-    statistics = importlib.import_module("moto.cloudwatch.models").Statistics([alarm.statistic], begin)
-    statistics.metric_data = list(samples)
-    return Point(begin, float(statistics.get_statistics_for_type(alarm.statistic)))
-
-
-# The reasons that CloudWatch gives for an alarm's state, and its messages to SNS topics when that changes.
-#
-# AWS documents neither in full: texts and fields are those of real messages.
-
-LONGEST_SUBJECT = 100
-"""Characters (API `Publish.Subject`)."""
-COMPARED: Final = {
+MAX_SUBJECT_LENGTH = 100
+"""In characters (API `Publish.Subject`)."""
+COMPARISON_PHRASES: Final = {
     "GreaterThanOrEqualToThreshold": "greater than or equal to",
     "GreaterThanThreshold": "greater than",
     "LessThanThreshold": "less than",
     "LessThanOrEqualToThreshold": "less than or equal to",
 }
 
+RETRY_SECONDS = 1.0
+MAX_POLL_SECONDS = 5.0
+"""The maximum time between two evaluations, because the lab clock's scale may change in between."""
 
-def reason(alarm: Any, state: AlarmState, points: Sequence[Point | None]) -> str:
-    known = [point for point in points if point is not None][-alarm.evaluation_periods :]
-    if state is AlarmState.INSUFFICIENT_DATA or not known:
-        count = alarm.evaluation_periods
-        treated = "" if state is AlarmState.INSUFFICIENT_DATA else f" and treated as {_treatment(alarm)}"
-        return f"Insufficient Data: {_counted(count)} {_were(count)} unknown{treated}."
-    values = ", ".join(f"{point.value} ({point.at:%d/%m/%y %H:%M:%S})" for point in known)
-    negated = "" if state is AlarmState.ALARM else " not"
-    return (
-        f"Threshold Crossed: {_counted(len(known))} [{values}] {_were(len(known))}{negated} "
-        f"{COMPARED[alarm.comparison_operator]} the threshold ({alarm.threshold})."
+
+def user_alarms(backend: Any) -> list[Any]:
+    """Return the alarms in moto's CloudWatch backend that don't belong to a scaling policy."""
+    return [item for item in backend.alarms.values() if ":scalingPolicy:" not in "".join(item.alarm_actions)]
+
+
+def _dump_alarms(backend: Any) -> Mapping[str, Document]:
+    return {
+        alarm.name: {
+            **json_attributes(alarm),
+            **{name: list(getattr(alarm, name)) for name in ACTION_ATTRIBUTES},
+            **{name: getattr(alarm, name).isoformat() for name in TIMESTAMP_ATTRIBUTES},
+            "dimensions": [
+                {"Name": dimension.name, "Value": dimension.value} for dimension in alarm.dimensions
+            ],
+            "tags": backend.tagger.get_tag_dict_for_resource(alarm.alarm_arn),
+        }
+        for alarm in user_alarms(backend)
+    }
+
+
+def _restore_alarm(backend: Any, document: Document) -> None:
+    put = inspect.unwrap(backend.put_metric_alarm)
+    tags = [{"Key": key, "Value": value} for key, value in document["tags"].items()]
+    params = {name: document[name] for name in inspect.signature(put).parameters if name in document}
+    alarm = put(**{**params, "tags": tags})
+    state = {name: value for name, value in document.items() if name.startswith("state_")}
+    vars(alarm).update(
+        state, **{name: datetime.fromisoformat(document[name]) for name in TIMESTAMP_ATTRIBUTES}
     )
 
 
-def state_notices(alarm: Any, before: str, region: str, account: str) -> list[Notice]:
-    """The messages of a moto alarm whose state was `before`."""
+ALARM_PERSISTERS: Final = (MotoPersister(ALARM, _dump_alarms, _restore_alarm),)
+
+
+@dataclass(frozen=True, slots=True)
+class Datapoint:
+    """The metric's value in one period."""
+
+    at: datetime
+    """The start of the period."""
+    value: float
+
+
+def lab_minute_duration(clock: LabClock) -> timedelta:
+    """Return the real length of a lab minute, but at least the second between two measurements."""
+    return timedelta(seconds=max(clock.to_real_seconds(60), MIN_SAMPLE_INTERVAL_SECONDS))
+
+
+def alarm_datapoints(
+    alarm: Any, metric_data: Sequence[Any], minute: timedelta, now: datetime
+) -> list[Datapoint | None]:
+    """Return one datapoint for each period that the alarm evaluates, the newest last.
+
+    Periods are in lab seconds, as for reader scaling. The region measures only roughly once per lab minute, so
+    periods are counted back from the newest sample, which is placed in the middle of a minute. `metric_data` comes
+    from moto, with naive UTC timestamps.
+    """
+    samples = [item for item in metric_data if _matches_alarm(alarm, item) and item.timestamp <= now]
+    count, period = evaluation_range(alarm.evaluation_periods), minute * alarm.period / 60
+    if not samples:
+        return [None] * count
+    end = max(item.timestamp for item in samples) + minute / 2
+    # Allow for one sample that is still to arrive. Earlier periods without a sample have no datapoint.
+    end += period * max(0, (now - end - minute) // period)
+    starts = [end - period * number for number in range(count, 0, -1)]
+    return [
+        _aggregate_period(
+            alarm, begin, [item for item in samples if begin < item.timestamp <= begin + period]
+        )
+        for begin in starts
+    ]
+
+
+def _matches_alarm(alarm: Any, sample: Any) -> bool:
+    return (
+        (sample.namespace, sample.name) == (alarm.namespace, alarm.metric_name)
+        and alarm.unit in (None, sample.unit)
+        and _dimensions(sample) == _dimensions(alarm)
+    )
+
+
+def _dimensions(alarm_or_sample: Any) -> set[tuple[str, str]]:
+    return {(dimension.name, dimension.value) for dimension in alarm_or_sample.dimensions}
+
+
+def _aggregate_period(alarm: Any, begin: datetime, samples: Sequence[Any]) -> Datapoint | None:
+    if not samples:
+        return None
+    statistics = importlib.import_module("moto.cloudwatch.models").Statistics([alarm.statistic], begin)
+    statistics.metric_data = list(samples)
+    return Datapoint(begin, float(statistics.get_statistics_for_type(alarm.statistic)))
+
+
+def format_state_reason(alarm: Any, state: AlarmState, points: Sequence[Datapoint | None]) -> str:
+    """Return CloudWatch's `StateReason` text for an alarm that enters `state`."""
+    present = [point for point in points if point is not None][-alarm.evaluation_periods :]
+    if state is AlarmState.INSUFFICIENT_DATA or not present:
+        count = alarm.evaluation_periods
+        treated = (
+            ""
+            if state is AlarmState.INSUFFICIENT_DATA
+            else f" and treated as {_missing_data_treatment(alarm)}"
+        )
+        return f"Insufficient Data: {_format_datapoint_count(count)} {_was_or_were(count)} unknown{treated}."
+    values = ", ".join(f"{point.value} ({point.at:%d/%m/%y %H:%M:%S})" for point in present)
+    negated = "" if state is AlarmState.ALARM else " not"
+    return (
+        f"Threshold Crossed: {_format_datapoint_count(len(present))} [{values}] {_was_or_were(len(present))}{negated} "
+        f"{COMPARISON_PHRASES[alarm.comparison_operator]} the threshold ({alarm.threshold})."
+    )
+
+
+def state_change_messages(alarm: Any, old_state: str, region: str, account: str) -> list[SnsMessage]:
+    """Return the SNS messages for a moto alarm that has just left `old_state`."""
     if not alarm.actions_enabled:
         return []
     topics = {
@@ -152,18 +173,18 @@ def state_notices(alarm: Any, before: str, region: str, account: str) -> list[No
         "ALARM": alarm.alarm_actions,
         "INSUFFICIENT_DATA": alarm.insufficient_data_actions,
     }[alarm.state_value]
-    place = region_title(region)
+    region_name = region_display_name(region)
     message = {
         "AlarmName": alarm.name,
         "AlarmDescription": alarm.description,
         "AWSAccountId": account,
-        "AlarmConfigurationUpdatedTimestamp": _time(alarm.configuration_updated_timestamp),
+        "AlarmConfigurationUpdatedTimestamp": _format_time(alarm.configuration_updated_timestamp),
         "NewStateValue": alarm.state_value,
         "NewStateReason": alarm.state_reason,
-        "StateChangeTime": _time(alarm.state_updated_timestamp),
-        "Region": place,
+        "StateChangeTime": _format_time(alarm.state_updated_timestamp),
+        "Region": region_name,
         "AlarmArn": alarm.alarm_arn,
-        "OldStateValue": before,
+        "OldStateValue": old_state,
         "OKActions": alarm.ok_actions,
         "AlarmActions": alarm.alarm_actions,
         "InsufficientDataActions": alarm.insufficient_data_actions,
@@ -173,118 +194,116 @@ def state_notices(alarm: Any, before: str, region: str, account: str) -> list[No
             "StatisticType": "Statistic",
             "Statistic": alarm.statistic.upper(),
             "Unit": alarm.unit,
-            "Dimensions": [{"value": each.value, "name": each.name} for each in alarm.dimensions],
+            "Dimensions": [
+                {"value": dimension.value, "name": dimension.name} for dimension in alarm.dimensions
+            ],
             "Period": alarm.period,
             "EvaluationPeriods": alarm.evaluation_periods,
             **({"DatapointsToAlarm": alarm.datapoints_to_alarm} if alarm.datapoints_to_alarm else {}),
             "ComparisonOperator": alarm.comparison_operator,
             "Threshold": alarm.threshold,
-            "TreatMissingData": _treatment(alarm),
+            "TreatMissingData": _missing_data_treatment(alarm),
             "EvaluateLowSampleCountPercentile": "",
         },
     }
-    subject = f'{alarm.state_value}: "{alarm.name}" in {place}'[:LONGEST_SUBJECT]
-    return [Notice(topic, json.dumps(message), subject) for topic in topics]
+    subject = f'{alarm.state_value}: "{alarm.name}" in {region_name}'[:MAX_SUBJECT_LENGTH]
+    return [SnsMessage(topic, json.dumps(message), subject) for topic in topics]
 
 
 @cache
-def region_title(name: str) -> str:
-    """A Region's name in AWS's texts, such as `US West (Oregon)`."""
+def region_display_name(name: str) -> str:
+    """Return a Region's name as AWS's texts spell it, such as `US West (Oregon)`."""
     for partition in load_partitions():
         if name in partition["regions"]:
             return str(partition["regions"][name]["description"])
     return name
 
 
-def _treatment(alarm: Any) -> str:
+def _missing_data_treatment(alarm: Any) -> str:
     return alarm.treat_missing_data or "missing"
 
 
-def _counted(number: int) -> str:
+def _format_datapoint_count(number: int) -> str:
     return f"{number} datapoint{'s' if number > 1 else ''}"
 
 
-def _were(number: int) -> str:
+def _was_or_were(number: int) -> str:
     return "were" if number > 1 else "was"
 
 
-def _time(moment: datetime) -> str:
-    return f"{moment.isoformat(timespec='milliseconds')}+0000"
+def _format_time(when: datetime) -> str:
+    return f"{when.isoformat(timespec='milliseconds')}+0000"
 
 
-# One thread that evaluates the alarms, at least once in a lab minute.
+class AlarmEvaluator(ReconcilingComponent):
+    """The only thread that evaluates alarms, at least once per lab minute.
 
-RETRY_SECONDS = 1.0
-LOOK_SECONDS = 5.0
-"""The maximum time between two checks: the lab clock's scale may change meanwhile."""
+    As on AWS, a state from `SetAlarmState` lasts until the next evaluation.
+    """
 
-
-class Alarms(WatchingPart):
-    """Only this thread evaluates alarms; `SetAlarmState` holds until the next check, as on AWS."""
-
-    before_moto: ClassVar[Mapping[str, str]] = {
-        "cloudwatch": "aurora_lab.emulator.controlplane.alarms:show_alarms"
+    before_moto_hooks: ClassVar[Mapping[str, str]] = {
+        "cloudwatch": "aurora_lab.emulator.controlplane.alarms:restore_alarms"
     }
-    after_moto: ClassVar[Mapping[str, str]] = {
-        "cloudwatch": "aurora_lab.emulator.controlplane.alarms:note_alarms"
+    after_moto_hooks: ClassVar[Mapping[str, str]] = {
+        "cloudwatch": "aurora_lab.emulator.controlplane.alarms:persist_alarms"
     }
 
     def __init__(self, region: RegionState) -> None:
         super().__init__(region, "alarms", RETRY_SECONDS)
-        self._begun = _now()
+        self._started_at = _naive_utc_now()
 
-    def look(self) -> float | None:
+    def reconcile(self) -> float | None:
         if not self.region.store.all(ALARM):
             return None
-        moto = self.region.part(Notifications).moto
+        moto = self.region.component(EventPublisher).open_moto
         if moto is None:
             return RETRY_SECONDS
         with moto("cloudwatch") as cloudwatch:
-            alarms = peoples_alarms(cloudwatch)
+            alarms = user_alarms(cloudwatch)
             metrics = {(alarm.namespace, alarm.metric_name) for alarm in alarms}
-            # CloudWatch may have a hundred thousand samples: one pass for all alarms.
-            looked_at = [item for item in cloudwatch.metric_data if (item.namespace, item.name) in metrics]
+            # CloudWatch may hold a hundred thousand samples, so filter them once for all alarms.
+            samples = [item for item in cloudwatch.metric_data if (item.namespace, item.name) in metrics]
             for alarm in alarms:
-                self._judge(alarm, looked_at)
-        return min(lab_minute(self.region.clock).total_seconds(), LOOK_SECONDS)
+                self._evaluate(alarm, samples)
+        return min(lab_minute_duration(self.region.clock).total_seconds(), MAX_POLL_SECONDS)
 
-    def _judge(self, alarm: Any, metric_data: list[Any]) -> None:
-        now, minute = _now(), lab_minute(self.region.clock)
-        found = points(alarm, metric_data, minute, now)
-        if not any(found) and now - self._begun < minute * alarm.period / 60 * len(found):
-            return  # The region has only just started, and its measurements are missing.
-        beyond = [
+    def _evaluate(self, alarm: Any, metric_data: list[Any]) -> None:
+        now, minute = _naive_utc_now(), lab_minute_duration(self.region.clock)
+        datapoints = alarm_datapoints(alarm, metric_data, minute, now)
+        if not any(datapoints) and now - self._started_at < minute * alarm.period / 60 * len(datapoints):
+            return  # The region has just started, and has no measurements yet.
+        breaching = [
             None if point is None else BEYOND[alarm.comparison_operator](point.value, alarm.threshold)
-            for point in found
+            for point in datapoints
         ]
-        before, periods = AlarmState(alarm.state_value), alarm.evaluation_periods
+        old_state, periods = AlarmState(alarm.state_value), alarm.evaluation_periods
         needed = alarm.datapoints_to_alarm or periods
-        state = judge(beyond, needed, periods, alarm.treat_missing_data or "missing", before)
-        if state is not before:
+        state = judge(breaching, needed, periods, alarm.treat_missing_data or "missing", old_state)
+        if state is not old_state:
             data = {
-                "recentDatapoints": [point.value for point in found if point],
+                "recentDatapoints": [point.value for point in datapoints if point],
                 "threshold": alarm.threshold,
             }
-            alarm.update_state(reason(alarm, state, found), json.dumps(data), state.value)
+            alarm.update_state(format_state_reason(alarm, state, datapoints), json.dumps(data), state.value)
 
 
-def show_alarms(region: RegionState, backend: Any) -> None:
-    """Before each answer of CloudWatch: restore the alarms of the region's previous run."""
-    show(ALARMS, region, backend)
+def restore_alarms(region: RegionState, backend: Any) -> None:
+    """Restore the alarms of the region's previous run. Runs before each CloudWatch request."""
+    restore_moto_resources(ALARM_PERSISTERS, region, backend)
 
 
-def note_alarms(region: RegionState, backend: Any) -> None:
-    """After each answer: store the present alarms. Any change of state is published."""
-    before = backend.kept[ALARM]
-    note(ALARMS, region, backend)
-    for alarm in peoples_alarms(backend):
+def persist_alarms(region: RegionState, backend: Any) -> None:
+    """Store the alarms, and publish their state changes. Runs after each CloudWatch request."""
+    before = backend.persisted[ALARM]
+    persist_moto_resources(ALARM_PERSISTERS, region, backend)
+    for alarm in user_alarms(backend):
         if alarm.name not in before:
-            region.part(Alarms).wake()
+            region.component(AlarmEvaluator).wake()
         elif (state := before[alarm.name]["state_value"]) != alarm.state_value:
-            for notice in state_notices(alarm, state, region.name, region.account):
-                region.part(Notifications).tell(notice)
+            for message in state_change_messages(alarm, state, region.name, region.account):
+                region.component(EventPublisher).enqueue(message)
 
 
-def _now() -> datetime:
-    """The time in moto's format."""
+def _naive_utc_now() -> datetime:
+    """Return the current time in moto's format."""
     return datetime.now(UTC).replace(tzinfo=None)

@@ -1,4 +1,7 @@
-"""Branches: writable copies of a cluster for development, which delete themselves (FACTS 17.1)."""
+"""Branches: writable development copies of a cluster that delete themselves when they expire.
+
+Each branch is backed by a clone with one serverless instance. All limits are from FACTS 17.1 to 17.3.
+"""
 
 from __future__ import annotations
 
@@ -10,36 +13,35 @@ from typing import Any, ClassVar, cast
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
 from aurora_lab.emulator.controlplane.clusters.documents import get_cluster, require_available
-from aurora_lab.emulator.controlplane.engines.known import engine_of
-from aurora_lab.emulator.controlplane.metadata.tags import tags_at_creation, tags_of
+from aurora_lab.emulator.controlplane.engines.registry import get_engine
+from aurora_lab.emulator.controlplane.metadata.tags import list_tags, store_initial_tags
 from aurora_lab.emulator.controlplane.resources.documents import (
     BRANCH,
     CLUSTER,
     INSTANCE,
     TAGS,
     Branch,
+    BranchScaling,
     Cluster,
-    Scaling,
     find_cluster,
-    is_of_branch,
+    is_branch_cluster,
 )
 from aurora_lab.emulator.controlplane.resources.shapes import Tag
+from aurora_lab.emulator.controlplane.state.arns import parse_arn
 from aurora_lab.emulator.controlplane.state.common import (
     Filters,
-    filtered,
+    apply_filters,
     invalid_parameter_combination,
     invalid_parameter_value,
-    parse_arn,
-    public,
+    public_fields,
 )
-from aurora_lab.emulator.controlplane.state.global_databases import global_of
-from aurora_lab.emulator.controlplane.state.part import Actions, WatchingPart
-from aurora_lab.emulator.controlplane.state.region_state import LOWER, RegionState, random_id
-from aurora_lab.emulator.controlplane.store import picked
+from aurora_lab.emulator.controlplane.state.component import Actions, ReconcilingComponent
+from aurora_lab.emulator.controlplane.state.global_databases import find_global_database
+from aurora_lab.emulator.controlplane.state.identity import LOWERCASE_ALNUM, random_id
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import pick_fields
 
-# Branches as documents: a new one, and what the API shows of each.
-
-OF_CLUSTER = (
+FIELDS_FROM_CLUSTER = (
     "DBClusterParameterGroup",
     "DBSubnetGroup",
     "Endpoint",
@@ -50,13 +52,36 @@ OF_CLUSTER = (
     "Port",
     "VpcSecurityGroups",
 )
-"""What a branch shows of the cluster that it's made of."""
+"""The fields of the backing cluster that a branch's description includes."""
+
+BUSY_POLL_SECONDS, POLL_SECONDS = 0.1, 5.0
+"""The delay between passes while a branch is in transition, and otherwise (the lab clock's scale may change)."""
+FAILED_STATUSES = ("failed", "incompatible-restore")
+SERVERLESS_CLASS = "db.serverless"
+
+BRANCH_NAME_PATTERN = re.compile(r"[A-Za-z][A-Za-z0-9-]{0,62}")
+MIN_MAJOR_VERSION = 17
+MAX_BRANCHES_PER_CLUSTER = 50
+TTL_RANGE, DAY_SECONDS = range(3600, 7_776_001), 86_400
+"""The allowed values of TtlSeconds, and its default."""
+MAX_CAPACITY_BOUNDS, DEFAULT_MAX_CAPACITY = (1.0, 64.0), 16.0
+AUTO_PAUSE_RANGE, DEFAULT_AUTO_PAUSE_SECONDS = range(300, DAY_SECONDS + 1), 300
+
+PRODUCT = "Aurora"
+CREATE_BRANCH = RequestRules(
+    "CreateBranch",
+    applied="BranchName ScalingConfiguration SourceBranchName SourceDBClusterIdentifier Tags TtlSeconds",
+)
+DELETE_BRANCH = RequestRules("DeleteBranch", applied="BranchName DBClusterIdentifier")
+DESCRIBE_BRANCHES = RequestRules(
+    "DescribeBranches", applied="BranchName DBClusterIdentifier Filters Marker MaxRecords"
+)
 
 
 def new_branch(
-    region: RegionState, name: str, *, ttl: int, scaling: Scaling, root: str, source: str
+    region: RegionState, name: str, *, ttl: int, scaling: BranchScaling, root: str, source: str
 ) -> Branch:
-    identifier = random_id(26, LOWER)
+    identifier = random_id(26, LOWERCASE_ALNUM)
     return {
         "BranchName": name,
         "BranchResourceId": f"branch-{identifier}",
@@ -68,86 +93,85 @@ def new_branch(
     }
 
 
-def arn_of(region: RegionState, branch: Branch) -> str:
+def branch_arn(region: RegionState, branch: Branch) -> str:
     return region.arn("branch", branch["BranchResourceId"])
 
 
-def expires(region: RegionState, branch: Branch) -> datetime:
-    """When it's deleted: its time passes by the lab clock."""
-    life = timedelta(seconds=region.clock.real(branch["TtlSeconds"]))
-    return datetime.fromisoformat(branch["BranchCreateTime"]) + life
+def expiry_time(region: RegionState, branch: Branch) -> datetime:
+    """Return the real time at which the branch is deleted. Its TTL is in lab seconds."""
+    lifetime = timedelta(seconds=region.clock.to_real_seconds(branch["TtlSeconds"]))
+    return datetime.fromisoformat(branch["BranchCreateTime"]) + lifetime
 
 
-def show(region: RegionState, branch: Branch) -> dict[str, Any]:
-    """A branch in the API's format."""
+def format_branch(region: RegionState, branch: Branch) -> dict[str, Any]:
+    """Return the branch as the API describes it."""
     private = branch["_lab"]
     cluster = region.store.get(CLUSTER, private["cluster"])
     root = find_cluster(region.store, private["root"])
     source = region.store.get(BRANCH, private["source"])
     root_arn = root["DBClusterArn"] if root else ""
     return {
-        **public(branch),
-        **(picked(cluster, OF_CLUSTER) if cluster else {}),
-        "BranchArn": arn_of(region, branch),
-        "BranchExpiryTime": expires(region, branch),
+        **public_fields(branch),
+        **(pick_fields(cluster, FIELDS_FROM_CLUSTER) if cluster else {}),
+        "BranchArn": branch_arn(region, branch),
+        "BranchExpiryTime": expiry_time(region, branch),
         "RootArn": root_arn,
-        "SourceArn": arn_of(region, source) if source else root_arn,
-        "TagList": tags_of(region, arn_of(region, branch)),
+        "SourceArn": branch_arn(region, source) if source else root_arn,
+        "TagList": list_tags(region, branch_arn(region, branch)),
     }
 
 
-# Makes branches, and deletes them when their time has come. Each is a clone with one serverless instance.
-#
-# status       what is done
-# creating     clone the source, and add the instance    → available, or failed
-# available    wait until its time has come              → deleting
-# deleting     delete the clone with its instance        → gone
+class BranchController(ReconcilingComponent):
+    """Creates branches, and deletes them when they expire.
 
-SOON, LOOK_SECONDS = 0.1, 5.0
-"""Seconds between two looks: while something is made or deleted, and otherwise, since the lab clock may change."""
-GIVEN_UP = ("failed", "incompatible-restore")
-SERVERLESS = "db.serverless"
+    status       step                                      next status
+    creating     clone the source, and add the instance    available or failed
+    available    wait until the branch expires             deleting
+    deleting     delete the clone and its instance         (removed)
+    """
 
-
-class Branches(WatchingPart):
-    actions: ClassVar[Sequence[str]] = ("aurora_lab.emulator.controlplane.branches:BranchActions",)
+    action_classes: ClassVar[Sequence[str]] = ("aurora_lab.emulator.controlplane.branches:BranchActions",)
 
     def __init__(self, region: RegionState) -> None:
-        super().__init__(region, "branches", LOOK_SECONDS)
+        super().__init__(region, "branches", POLL_SECONDS)
 
-    def look(self) -> float | None:
+    def reconcile(self) -> float | None:
         region = self.region
         for branch in region.store.all(BRANCH):
             cluster = region.store.get(CLUSTER, branch["_lab"]["cluster"])
             if branch["Status"] == "creating":
-                self._create(branch, cluster)
+                self._advance_creation(branch, cluster)
             elif branch["Status"] == "deleting":
-                self._remove(branch, cluster)
+                self._advance_deletion(branch, cluster)
             elif (
-                expires(region, branch) <= datetime.now(UTC)
+                expiry_time(region, branch) <= datetime.now(UTC)
                 or find_cluster(region.store, branch["_lab"]["root"]) is None
             ):
-                self._becomes(branch, "deleting")
-        left = region.store.all(BRANCH)
-        if not left:
+                self._set_status(branch, "deleting")
+        remaining = region.store.all(BRANCH)
+        if not remaining:
             return None
-        return SOON if any(branch["Status"] in ("creating", "deleting") for branch in left) else LOOK_SECONDS
+        return (
+            BUSY_POLL_SECONDS
+            if any(branch["Status"] in ("creating", "deleting") for branch in remaining)
+            else POLL_SECONDS
+        )
 
-    def _create(self, branch: Branch, cluster: Cluster | None) -> None:
-        """Do the next step. An error of the API is tried again, and logged once."""
-        from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions  # noqa: PLC0415 - a region without
-        from aurora_lab.emulator.controlplane.clusters.restores import CLONE, RestoreActions  # noqa: PLC0415 - branches starts sooner
+    def _advance_creation(self, branch: Branch, cluster: Cluster | None) -> None:
+        """Run the next step of the creation. The reconcile loop retries an API error, and logs it once."""
+        from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions  # noqa: PLC0415 - speeds up startup
+        from aurora_lab.emulator.controlplane.clusters.restores import CLONE, RestoreActions  # noqa: PLC0415 - speeds up startup
 
         region, private = self.region, branch["_lab"]
         name, scaling = private["cluster"], branch["ScalingConfiguration"]
-        above = region.store.get(BRANCH, private["source"])
+        source_branch = region.store.get(BRANCH, private["source"])
         source = (
-            region.store.get(CLUSTER, above["_lab"]["cluster"])
-            if above
+            region.store.get(CLUSTER, source_branch["_lab"]["cluster"])
+            if source_branch
             else find_cluster(region.store, private["root"])
         )
         if source is None:
-            self._becomes(branch, "failed")
+            self._set_status(branch, "failed")
         elif cluster is None:
             RestoreActions(region).restore_db_cluster_to_point_in_time(
                 DBClusterIdentifier=name,
@@ -157,28 +181,28 @@ class Branches(WatchingPart):
                 EnableIAMDatabaseAuthentication=source["IAMDatabaseAuthenticationEnabled"],
                 ServerlessV2ScalingConfiguration={"MinCapacity": 0.0, **scaling},
             )
-        elif cluster["Status"] in GIVEN_UP:
-            self._becomes(branch, "failed")
+        elif cluster["Status"] in FAILED_STATUSES:
+            self._set_status(branch, "failed")
         elif cluster["Status"] == "available":
             instance = region.store.get(INSTANCE, name)
             if instance is None:
                 InstanceActions(region).create_db_instance(
                     DBInstanceIdentifier=name,
-                    DBInstanceClass=SERVERLESS,
+                    DBInstanceClass=SERVERLESS_CLASS,
                     Engine=cluster["Engine"],
                     DBClusterIdentifier=name,
                 )
             elif instance["DBInstanceStatus"] == "available":
-                self._becomes(branch, "available")
+                self._set_status(branch, "available")
 
-    def _remove(self, branch: Branch, cluster: Cluster | None) -> None:
-        from aurora_lab.emulator.controlplane.clusters.deletion import ClusterDeletionActions  # noqa: PLC0415 - see above
+    def _advance_deletion(self, branch: Branch, cluster: Cluster | None) -> None:
+        from aurora_lab.emulator.controlplane.clusters.deletion import ClusterDeletionActions  # noqa: PLC0415 - speeds up startup
 
         region = self.region
         if cluster is None:
             with region.store.transaction():
                 region.store.delete(BRANCH, branch["BranchResourceId"])
-                region.store.delete(TAGS, arn_of(region, branch))
+                region.store.delete(TAGS, branch_arn(region, branch))
             region.publish_changes()
         elif cluster["Status"] != "deleting":
             ClusterDeletionActions(region).delete_db_cluster(
@@ -187,26 +211,12 @@ class Branches(WatchingPart):
                 DeleteDBInstances=True,
             )
 
-    def _becomes(self, branch: Branch, status: str) -> None:
+    def _set_status(self, branch: Branch, status: str) -> None:
         def change(item: Branch) -> None:
             item["Status"] = status
 
-        self.region.update(BRANCH, branch["BranchResourceId"], change)
+        self.region.update_document(BRANCH, branch["BranchResourceId"], change)
         self.region.publish_changes()
-
-
-# The operations on branches.
-
-# All limits: FACTS 17.1 to 17.3.
-NAME = re.compile(r"[A-Za-z][A-Za-z0-9-]{0,62}")
-OLDEST = 17
-"""The first major version whose clusters have branches."""
-MOST = 50
-"""Branches of a cluster."""
-LIVES, DAY = range(3600, 7_776_001), 86_400
-"""Seconds that a branch may live, and how long it does by default."""
-CAPACITIES, CAPACITY = (1.0, 64.0), 16.0
-PAUSES, PAUSE = range(300, DAY + 1), 300
 
 
 class BranchActions(Actions):
@@ -220,39 +230,44 @@ class BranchActions(Actions):
         ScalingConfiguration: dict[str, Any] | None = None,
         Tags: Sequence[Tag] | None = None,
     ) -> dict[str, Any]:
-        """Begin a branch of a cluster, or of another branch. Raises BranchQuotaExceededFault and others."""
+        """Start creating a branch of a cluster or of another branch. Raises BranchQuotaExceededFault and others."""
         region = self.region
-        if not NAME.fullmatch(BranchName):
+        if not BRANCH_NAME_PATTERN.fullmatch(BranchName):
             raise invalid_parameter_value(
                 "BranchName must have 1 to 63 letters, digits or hyphens, and begin with a letter."
             )
         if SourceBranchName and TtlSeconds is not None:
             raise invalid_parameter_combination("TtlSeconds can't be specified with SourceBranchName.")
-        if TtlSeconds is not None and TtlSeconds not in LIVES:
-            raise invalid_parameter_value(f"TtlSeconds must be from {LIVES.start} to {LIVES.stop - 1}.")
-        scaling = _scaling(ScalingConfiguration or {})
+        if TtlSeconds is not None and TtlSeconds not in TTL_RANGE:
+            raise invalid_parameter_value(
+                f"TtlSeconds must be from {TTL_RANGE.start} to {TTL_RANGE.stop - 1}."
+            )
+        scaling = _parse_scaling(ScalingConfiguration or {})
         with region.store.transaction():
-            root = self._root(SourceDBClusterIdentifier)
-            source = self._source(root, SourceBranchName) if SourceBranchName else None
-            siblings = self._of(root)
-            if len(siblings) >= MOST:
-                raise aws_error("BranchQuotaExceededFault", f"A DB cluster can have {MOST} branches at most.")
+            root = self._require_root_cluster(SourceDBClusterIdentifier)
+            source = self._require_source_branch(root, SourceBranchName) if SourceBranchName else None
+            siblings = self._list_branches(root)
+            if len(siblings) >= MAX_BRANCHES_PER_CLUSTER:
+                raise aws_error(
+                    "BranchQuotaExceededFault",
+                    f"A DB cluster can have {MAX_BRANCHES_PER_CLUSTER} branches at most.",
+                )
             if BranchName.lower() in {branch["BranchName"].lower() for branch in siblings}:
                 raise aws_error(
                     "BranchAlreadyExistsFault",
                     f"DB cluster {root['DBClusterIdentifier']} has a branch {BranchName} already.",
                 )
-            ttl = TtlSeconds or DAY
-            if source is not None:  # it goes with its source
+            ttl = TtlSeconds or DAY_SECONDS
+            if source is not None:  # It expires together with its source.
                 now = datetime.now(UTC)
-                ttl = round((expires(region, source) - now).total_seconds() * region.clock.scale)
+                ttl = round((expiry_time(region, source) - now).total_seconds() * region.clock.scale)
             resource = root["DbClusterResourceId"]
-            above = source["BranchResourceId"] if source else resource
-            branch = new_branch(region, BranchName, ttl=ttl, scaling=scaling, root=resource, source=above)
+            source_id = source["BranchResourceId"] if source else resource
+            branch = new_branch(region, BranchName, ttl=ttl, scaling=scaling, root=resource, source=source_id)
             region.store.put(BRANCH, branch["BranchResourceId"], branch)
-            tags_at_creation(region, arn_of(region, branch), Tags)
-        region.part(Branches).wake()
-        return {"Branch": show(region, branch)}
+            store_initial_tags(region, branch_arn(region, branch), Tags)
+        region.component(BranchController).wake()
+        return {"Branch": format_branch(region, branch)}
 
     def describe_branches(
         self,
@@ -262,7 +277,7 @@ class BranchActions(Actions):
         Filters: Filters | None = None,
         **_: object,
     ) -> dict[str, Any]:
-        """One branch, those of a cluster, or all."""
+        """Describe one branch, a cluster's branches, or all branches."""
         region = self.region
         root = get_cluster(region, DBClusterIdentifier) if DBClusterIdentifier else None
         if BranchName is not None:
@@ -270,14 +285,14 @@ class BranchActions(Actions):
                 raise invalid_parameter_combination(
                     "BranchName needs DBClusterIdentifier, unless it's an ARN."
                 )
-            found = [self._branch(root, BranchName)]
+            branches = [self._get_branch(root, BranchName)]
         else:
-            found = region.store.all(BRANCH) if root is None else self._of(root)
-        shown = [show(region, branch) for branch in found]
-        names = {item["BranchArn"]: item["BranchName"] for item in shown}
+            branches = region.store.all(BRANCH) if root is None else self._list_branches(root)
+        descriptions = [format_branch(region, branch) for branch in branches]
+        names = {item["BranchArn"]: item["BranchName"] for item in descriptions}
         return {
-            "Branches": filtered(
-                shown,
+            "Branches": apply_filters(
+                descriptions,
                 Filters,
                 {
                     "root-db-cluster-identifier": lambda item: [
@@ -291,40 +306,42 @@ class BranchActions(Actions):
         }
 
     def delete_branch(self, *, BranchName: str, DBClusterIdentifier: str) -> dict[str, Any]:
-        """Delete a branch that no other one was made from. Raises InvalidBranchStateFault."""
+        """Delete a branch. Raises InvalidBranchStateFault if other branches were created from it."""
         region = self.region
         with region.store.transaction():
-            branch = self._branch(get_cluster(region, DBClusterIdentifier), BranchName)
+            branch = self._get_branch(get_cluster(region, DBClusterIdentifier), BranchName)
             if branch["Status"] == "deleting":
                 raise aws_error("InvalidBranchStateFault", f"Branch {branch['BranchName']} is being deleted.")
-            heirs = [
+            children = [
                 item["BranchName"]
                 for item in region.store.all(BRANCH)
                 if item["_lab"]["source"] == branch["BranchResourceId"]
             ]
-            if heirs:
+            if children:
                 raise aws_error(
                     "InvalidBranchStateFault",
-                    f"Other branches were created from {branch['BranchName']}: delete {', '.join(heirs)} first.",
+                    f"Other branches were created from {branch['BranchName']}: delete {', '.join(children)} first.",
                 )
             branch["Status"] = "deleting"
             region.store.put(BRANCH, branch["BranchResourceId"], branch)
-        region.part(Branches).wake()
-        return {"Branch": show(region, branch)}
+        region.component(BranchController).wake()
+        return {"Branch": format_branch(region, branch)}
 
-    def _root(self, identifier: str) -> Cluster:
-        """A cluster that can have branches. Raises InvalidBranchSourceFault, InvalidDBClusterStateFault."""
+    def _require_root_cluster(self, identifier: str) -> Cluster:
+        """Return the cluster, or raise InvalidBranchSourceFault or InvalidDBClusterStateFault if it can't be
+        branched.
+        """
         region = self.region
         cluster = get_cluster(region, identifier)
         name = cluster["DBClusterIdentifier"]
-        if is_of_branch(region.store, name):
-            why = "it's the DB cluster of a branch"
-        elif reason := engine_of(cluster).lacks.get("a branch"):
-            why = reason
-        elif int(cluster["EngineVersion"].partition(".")[0]) < OLDEST:
-            why = f"branches need PostgreSQL {OLDEST} or newer"
-        elif global_of(region, cluster) is not None:
-            why = "this local region makes none of clusters in a global database"
+        if is_branch_cluster(region.store, name):
+            objection = "it's the DB cluster of a branch"
+        elif reason := get_engine(cluster).unsupported_locally.get("a branch"):
+            objection = reason
+        elif int(cluster["EngineVersion"].partition(".")[0]) < MIN_MAJOR_VERSION:
+            objection = f"branches need PostgreSQL {MIN_MAJOR_VERSION} or newer"
+        elif find_global_database(region, cluster) is not None:
+            objection = "this local region doesn't support branches of clusters in a global database"
         else:
             require_available(cluster)
             writer = region.store.get(INSTANCE, cluster["_lab"]["writer"] or "")
@@ -333,55 +350,48 @@ class BranchActions(Actions):
                     "InvalidDBClusterStateFault", f"The writer DB instance of {name} must be available."
                 )
             return cluster
-        raise aws_error("InvalidBranchSourceFault", f"DB cluster {name} can't have branches: {why}.")
+        raise aws_error("InvalidBranchSourceFault", f"DB cluster {name} can't have branches: {objection}.")
 
-    def _source(self, root: Cluster, name: str) -> Branch:
-        """A branch from which another one can be made. Raises InvalidBranchStateFault."""
-        branch = self._branch(root, name)
-        left = expires(self.region, branch) - datetime.now(UTC)
+    def _require_source_branch(self, root: Cluster, name: str) -> Branch:
+        """Return the branch, or raise InvalidBranchStateFault if no branch can be created from it."""
+        branch = self._get_branch(root, name)
+        remaining = expiry_time(self.region, branch) - datetime.now(UTC)
         if branch["Status"] != "available":
-            why = f"is {branch['Status']}"
+            objection = f"is {branch['Status']}"
         elif branch["_lab"]["source"] != branch["_lab"]["root"]:
-            why = "was itself created from a branch"
-        elif left < timedelta(seconds=self.region.clock.real(LIVES.start)):
-            why = "expires in less than an hour"
+            objection = "was itself created from a branch"
+        elif remaining < timedelta(seconds=self.region.clock.to_real_seconds(TTL_RANGE.start)):
+            objection = "expires in less than an hour"
         else:
             return branch
-        raise aws_error("InvalidBranchStateFault", f"Branch {branch['BranchName']} {why}.")
+        raise aws_error("InvalidBranchStateFault", f"Branch {branch['BranchName']} {objection}.")
 
-    def _branch(self, root: Cluster | None, name: str) -> Branch:
-        """A branch by its name or ARN. Raises BranchNotFoundFault."""
-        for branch in self.region.store.all(BRANCH) if root is None else self._of(root):
-            if name == arn_of(self.region, branch) or (root and branch["BranchName"].lower() == name.lower()):
+    def _get_branch(self, root: Cluster | None, name: str) -> Branch:
+        """Return the branch with this name or ARN. Raises BranchNotFoundFault."""
+        for branch in self.region.store.all(BRANCH) if root is None else self._list_branches(root):
+            if name == branch_arn(self.region, branch) or (
+                root and branch["BranchName"].lower() == name.lower()
+            ):
                 return branch
         raise aws_error("BranchNotFoundFault", f"There is no branch {name}.")
 
-    def _of(self, root: Cluster) -> list[Branch]:
+    def _list_branches(self, root: Cluster) -> list[Branch]:
         resource = root["DbClusterResourceId"]
         return [branch for branch in self.region.store.all(BRANCH) if branch["_lab"]["root"] == resource]
 
 
-def _scaling(asked: dict[str, Any]) -> Scaling:
-    """The capacity settings. Raises InvalidParameterValue."""
-    wanted = {"MaxCapacity": CAPACITY, "SecondsUntilAutoPause": PAUSE, **asked}
-    least, most = CAPACITIES
-    if not least <= wanted["MaxCapacity"] <= most or wanted["MaxCapacity"] * 2 % 1:
-        raise invalid_parameter_value(f"MaxCapacity must be from {least:g} to {most:g}, in steps of 0.5.")
-    if wanted["SecondsUntilAutoPause"] not in PAUSES:
+def _parse_scaling(requested: dict[str, Any]) -> BranchScaling:
+    """Return the requested scaling configuration with defaults filled in. Raises InvalidParameterValue."""
+    scaling = {
+        "MaxCapacity": DEFAULT_MAX_CAPACITY,
+        "SecondsUntilAutoPause": DEFAULT_AUTO_PAUSE_SECONDS,
+        **requested,
+    }
+    lowest, highest = MAX_CAPACITY_BOUNDS
+    if not lowest <= scaling["MaxCapacity"] <= highest or scaling["MaxCapacity"] * 2 % 1:
+        raise invalid_parameter_value(f"MaxCapacity must be from {lowest:g} to {highest:g}, in steps of 0.5.")
+    if scaling["SecondsUntilAutoPause"] not in AUTO_PAUSE_RANGE:
         raise invalid_parameter_value(
-            f"SecondsUntilAutoPause must be from {PAUSES.start} to {PAUSES.stop - 1}."
+            f"SecondsUntilAutoPause must be from {AUTO_PAUSE_RANGE.start} to {AUTO_PAUSE_RANGE.stop - 1}."
         )
-    return cast(Scaling, wanted)
-
-
-# How each request parameter for branches is treated (see `RequestRules`).
-
-PRODUCT = "Aurora"
-CREATE_BRANCH = RequestRules(
-    "CreateBranch",
-    applied="BranchName ScalingConfiguration SourceBranchName SourceDBClusterIdentifier Tags TtlSeconds",
-)
-DELETE_BRANCH = RequestRules("DeleteBranch", applied="BranchName DBClusterIdentifier")
-DESCRIBE_BRANCHES = RequestRules(
-    "DescribeBranches", applied="BranchName DBClusterIdentifier Filters Marker MaxRecords"
-)
+    return cast(BranchScaling, scaling)

@@ -1,19 +1,15 @@
 """The region's process: `python -m aurora_lab.emulator.controlplane.daemon --home DIR`.
 
-It reports its progress on standard output, one JSON object a line: `{"step": …}`, and in the end `{"ready":
-true}` or `{"error": …}`. The process that started it may stop reading at any time.
+It reports its progress on standard output, one JSON object per line: `{"step": …}`, and finally `{"ready": true}` or
+`{"error": …}`. The parent process may stop reading at any time.
 """
 
 from __future__ import annotations
 
-import gc
-
-if __name__ == "__main__":
-    gc.disable()  # until the region is ready: nearly all that is made until then stays
-
 import argparse
 import contextlib
 import faulthandler
+import gc
 import json
 import logging
 import logging.handlers
@@ -22,21 +18,20 @@ import shutil
 import signal
 import sys
 import threading
-import time
 from collections.abc import Callable
 from importlib import import_module
 from pathlib import Path
 from typing import Any
 
 import psutil
-from filelock import FileLock, Timeout
 
-from aurora_lab.emulator.controlplane.home import Home, RegionInfo, fault_key
+from aurora_lab.emulator.controlplane.home import Home, RegionInfo, derive_fault_key
+from aurora_lab.emulator.controlplane.home_lock import HomeLock, HomeLockedError
 from aurora_lab.emulator.controlplane.region import Region
-from aurora_lab.emulator.controlplane.release import remember, version
+from aurora_lab.emulator.controlplane.release import record_release, release_version
 from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, REGION
 from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
-from aurora_lab.emulator.controlplane.store import StateError
+from aurora_lab.emulator.controlplane.store import StateFileError
 from aurora_lab.emulator.endpoints import peers
 from aurora_lab.emulator.endpoints.addresses import ALL_INTERFACES, LOOPBACK, PublishedPorts
 from aurora_lab.emulator.endpoints.certificates import copy_shared_ca
@@ -49,36 +44,47 @@ from aurora_lab.emulator.runtime.processes import is_alive
 from aurora_lab.emulator.runtime.select import select_runtime
 
 log = logging.getLogger(__name__)
-LEAST_FREE_BYTES = 64 << 20
+
+if __name__ == "__main__":
+    gc.disable()  # until the region is ready, because almost all startup objects are long-lived
+MIN_FREE_BYTES = 64 << 20
 """A cluster volume takes about 30 MB, and each instance another 30 MB."""
-LOG_BYTES, LOG_FILES = 5_000_000, 2
-LOOK_SECONDS = 1.0
-"""The time between two checks that the home is still the region's own."""
+MAX_LOG_BYTES, LOG_BACKUP_COUNT = 5_000_000, 2
+HOME_CHECK_SECONDS = 1.0
+"""The interval between checks that the region still owns its home."""
 
 
 def main(arguments: list[str] | None = None) -> int:
-    """Run a region until SIGTERM, SIGINT or the lab interface stops it. Returns the exit code."""
+    """Run a region until SIGTERM, SIGINT or the lab API stops it, and return the exit code."""
     parser = argparse.ArgumentParser(prog="aurora-lab-region")
     parser.add_argument("--home", type=Path, required=True)
     parser.add_argument("--runtime", default="auto", choices=["auto", "embedded", "containers"])
     parser.add_argument("--scale", type=float, default=DEFAULT_SCALE)
-    parser.add_argument("--templates", type=Path, help="where a cluster template lies that others use too")
-    parser.add_argument("--template-from", type=Path, help="where one lies that may be copied")
     parser.add_argument(
-        "--short-lived", action="store_true", help="it ends in minutes, and nobody's data is in it"
+        "--templates", type=Path, help="folder of a cluster template shared with other regions"
     )
-    parser.add_argument("--publish-api", type=int, metavar="PORT", help="for other machines, too")
-    parser.add_argument("--publish", type=_endpoint, action="append", default=[], metavar="PORT=ENDPOINT")
-    parser.add_argument("--owner", type=int, help="the process without which it ends, and removes its home")
+    parser.add_argument("--template-from", type=Path, help="folder of a cluster template to copy")
+    parser.add_argument(
+        "--short-lived", action="store_true", help="the region runs for minutes and holds no lasting data"
+    )
+    parser.add_argument(
+        "--publish-api", type=int, metavar="PORT", help="serve the API to other machines on this port"
+    )
+    parser.add_argument(
+        "--publish", type=_parse_published_endpoint, action="append", default=[], metavar="PORT=ENDPOINT"
+    )
+    parser.add_argument(
+        "--owner", type=int, help="exit and remove the home when the process with this id exits"
+    )
     options = parser.parse_args(arguments)
     published = PublishedPorts(options.publish_api, dict(options.publish)) if options.publish_api else None
     home = Home(options.home.absolute())
-    needed = _lives(options.owner) if options.owner else lambda: True
+    is_owner_alive = _liveness_check(options.owner) if options.owner else lambda: True
     os.umask(0o077)  # Most of the region's files contain passwords and keys.
     try:
-        home.close_to_others()
-        _log_to(home)
-        run(
+        home.ensure_private()
+        _configure_logging(home)
+        run_region(
             home,
             options.runtime,
             options.scale,
@@ -86,15 +92,15 @@ def main(arguments: list[str] | None = None) -> int:
             options.template_from,
             short_lived=options.short_lived,
             published=published,
-            needed=needed,
+            is_owner_alive=is_owner_alive,
         )
-        if not needed():
-            _remove(home)
-    except TakenError:
-        say(error=f"A region already runs on {home.folder}.", running=True)
+        if not is_owner_alive():
+            _remove_home(home)
+    except HomeLockedError:
+        report_to_parent(error=f"A region already runs on {home.folder}.", running=True)
         return 3
     except (
-        StateError,
+        StateFileError,
         NoFreePortError,
         PortTakenError,
         RuntimeUnavailableError,
@@ -103,24 +109,26 @@ def main(arguments: list[str] | None = None) -> int:
         ValueError,
     ) as error:
         log.exception("the region could not start")
-        say(error=_full(home, error) or str(error))
+        report_to_parent(error=_disk_full_message(home, error) or str(error))
         return 1
     except OSError as error:
         log.exception("the region could not start")
-        why = f"{error.strerror or error} ({error.filename})"
-        say(
-            error=_full(home, error)
-            or f"The home {home.folder} cannot be used: {why}. Choose another with --home."
+        cause = f"{error.strerror or error} ({error.filename})"
+        report_to_parent(
+            error=_disk_full_message(home, error)
+            or f"The home {home.folder} cannot be used: {cause}. Choose another with --home."
         )
         return 1
     except Exception as error:
         log.exception("the region failed")
-        say(error=_full(home, error) or f"The region failed; {home.log} says why.")
+        report_to_parent(
+            error=_disk_full_message(home, error) or f"The region failed. See {home.log} for the cause."
+        )
         return 1
     return 0
 
 
-def run(
+def run_region(
     home: Home,
     runtime_name: str,
     scale: float,
@@ -129,25 +137,22 @@ def run(
     *,
     short_lived: bool = False,
     published: PublishedPorts | None = None,
-    needed: Callable[[], bool] = lambda: True,
+    is_owner_alive: Callable[[], bool] = lambda: True,
 ) -> None:
-    """Lock the home, open the region, serve, and close it when told to, or when the home isn't its own.
-
-    Also when it's no longer `needed`.
-    """
-    own = OwnHome(home)
+    """Lock the home, open the region, and serve until it is stopped, loses its home, or its owner exits."""
+    home_lock = HomeLock(home)
     stopping = threading.Event()
-    # Nothing runs yet, and fetching PostgreSQL may take minutes.
+    # Exit at once on a signal: nothing is running yet, and fetching PostgreSQL may take minutes.
     for name in (signal.SIGTERM, signal.SIGINT):
         signal.signal(name, lambda *_: sys.exit(1))
     with contextlib.suppress(AttributeError, ValueError):
         signal.signal(signal.SIGHUP, signal.SIG_IGN)
     with contextlib.suppress(AttributeError, OSError, ValueError):
-        # To see where a region hangs, `kill -USR1` writes each thread's stack to region.stderr.
+        # To debug a hang, `kill -USR1` writes each thread's stack to region.stderr.
         faulthandler.register(signal.SIGUSR1)
     with contextlib.ExitStack() as stack:
-        stack.callback(own.leave)
-        say(step="finding PostgreSQL")
+        stack.callback(home_lock.release)
+        report_to_parent(step="finding PostgreSQL")
         runtime, reason = select_runtime(runtime_name, home.folder)
         for name in (signal.SIGTERM, signal.SIGINT):
             signal.signal(name, lambda *_: stopping.set())
@@ -165,38 +170,43 @@ def run(
         )
         stack.callback(region.close)
         if (any(region.store.view(CLUSTER)) or any(region.store.view(INSTANCE))) and (
-            elsewhere := home.data_elsewhere()
+            problem := home.misplaced_data_message()
         ):
-            raise StateError(elsewhere)
+            raise StateFileError(problem)
         stack.callback(region.regions.close)
-        say(step=f"starting the region ({reason})")
+        report_to_parent(step=f"starting the region ({reason})")
         if template_from is not None:
             region.engines.default.template.import_from(template_from)
         region.open()
-        region.regions.open_kept()
-        info = _serve(region, reason, stopping, stack)
+        region.regions.open_existing()
+        info = _start_http_server(region, reason, stopping, stack)
         (home.folder / "aws-config").touch()
         home.write_info(info)
         log.info("ready: %s, router on %s:%d, %s", info.url, info.address, info.port, reason)
-        say(ready=True)
+        report_to_parent(ready=True)
         gc.enable()
-        version()  # Now, while nobody waits: an update may change the source while this process runs.
-        if short_lived:  # Whoever has started it is about to create a cluster.
-            _load_rds()
-        while own.keep(info) and needed() and not stopping.wait(LOOK_SECONDS):
+        release_version()  # Cache it now, while no client waits. An update may change the source later.
+        if short_lived:  # The caller is about to create a cluster.
+            _preload_rds_api()
+        while home_lock.refresh(info) and is_owner_alive() and not stopping.wait(HOME_CHECK_SECONDS):
             pass
-        log.info("stopping%s", "" if stopping.is_set() else ": its home, its program or its owner is gone")
+        log.info(
+            "stopping%s",
+            "" if stopping.is_set() else ": its home, its installation or its owner process is gone",
+        )
 
 
-def _serve(region: Region, reason: str, stopping: threading.Event, stack: contextlib.ExitStack) -> RegionInfo:
-    # Imported late: the clusters' servers start meanwhile.
+def _start_http_server(
+    region: Region, runtime_reason: str, stopping: threading.Event, stack: contextlib.ExitStack
+) -> RegionInfo:
+    # Imported late, so that the clusters' servers start in the meantime.
     from aurora_lab.emulator.controlplane.api.access_control import GuestList  # noqa: PLC0415
     from aurora_lab.emulator.controlplane.api.server import HttpServer, start_http_server  # noqa: PLC0415
-    from aurora_lab.emulator.controlplane.interfaces import Interfaces  # noqa: PLC0415
+    from aurora_lab.emulator.controlplane.interfaces import HttpApplications  # noqa: PLC0415
 
     peers.is_guest = GuestList(region.home.guests_file).allows_user
-    interfaces = Interfaces(region, reason, version, stopping.set)
-    if published := region.front.published:
+    interfaces = HttpApplications(region, runtime_reason, release_version, stopping.set)
+    if published := region.frontend.published:
         try:
             server = HttpServer(interfaces.app, ALL_INTERFACES, published.api)
         except OSError as error:
@@ -204,11 +214,11 @@ def _serve(region: Region, reason: str, stopping: threading.Event, stack: contex
                 f"The AWS API cannot listen on port {published.api} ({error.strerror}). End the program that has it."
             ) from error
     else:
-        kept = region.store.get(REGION, "http") or {}
-        server = start_http_server(interfaces.app, LOOPBACK, kept.get("port", 0))
+        saved = region.store.get(REGION, "http") or {}
+        server = start_http_server(interfaces.app, LOOPBACK, saved.get("port", 0))
     stack.callback(server.close)
     region.store.put(REGION, "http", {"port": server.port})
-    remember(region.store)
+    record_release(region.store)
     host, port = region.router_address
     return RegionInfo(
         pid=os.getpid(),
@@ -218,22 +228,22 @@ def _serve(region: Region, reason: str, stopping: threading.Event, stack: contex
         token=region.identity.token,
         region=region.name,
         runtime=region.runtime.name,
-        fault_key=fault_key(region.identity.token),
+        fault_key=derive_fault_key(region.identity.token),
     )
 
 
-def _load_rds() -> None:
+def _preload_rds_api() -> None:
     import_module("aurora_lab.emulator.controlplane.rds.provider")
     psycopg.pq.version()
 
 
-def _endpoint(text: str) -> tuple[int, str]:
+def _parse_published_endpoint(text: str) -> tuple[int, str]:
     port, _, name = text.partition("=")
     return int(port), name
 
 
-def _lives(pid: int) -> Callable[[], bool]:
-    """Tells whether a process still runs."""
+def _liveness_check(pid: int) -> Callable[[], bool]:
+    """Return a function that reports whether the process is still running."""
     try:
         process = psutil.Process(pid)
     except psutil.NoSuchProcess:
@@ -241,27 +251,27 @@ def _lives(pid: int) -> Callable[[], bool]:
     return lambda: is_alive(process)
 
 
-def _remove(home: Home) -> None:
-    """Remove a home, and the temporary folder that was made for it."""
+def _remove_home(home: Home) -> None:
+    """Remove a home and the temporary folder that was created for it."""
     for folder in (home.data, home.folder):
         shutil.rmtree(folder, ignore_errors=True)
-    with contextlib.suppress(OSError):  # there is more in it
+    with contextlib.suppress(OSError):  # The folder isn't empty.
         home.folder.parent.rmdir()
 
 
-def say(**message: Any) -> None:
-    """Send a message to the process that started the region, if that still listens."""
+def report_to_parent(**message: Any) -> None:
+    """Send a JSON message to the process that started the region, if it is still reading."""
     with contextlib.suppress(OSError, ValueError):
-        print(json.dumps(message), flush=True)  # noqa: T201 - this is how the two processes speak
+        print(json.dumps(message), flush=True)  # noqa: T201 - the parent reads standard output
 
 
-def _full(home: Home, error: BaseException) -> str | None:
-    """The message for a full disk, or None if the disk isn't full."""
-    # A program that fails because of a full disk does not always say so.
-    if is_disk_full_error(error) or min(_free_bytes(home.folder), _free_bytes(home.data)) < LEAST_FREE_BYTES:
+def _disk_full_message(home: Home, error: BaseException) -> str | None:
+    """Return the message for a full disk, or None if the disk isn't full."""
+    # A program that fails because of a full disk doesn't always report that.
+    if is_disk_full_error(error) or min(_free_bytes(home.folder), _free_bytes(home.data)) < MIN_FREE_BYTES:
         return (
             f"There is no space left on the disk of {home.folder} or {home.data}. "
-            "Make some, or choose another home with --home."
+            "Free some space, or choose another home with --home."
         )
     return None
 
@@ -271,9 +281,9 @@ def _free_bytes(folder: Path) -> int:
     return shutil.disk_usage(existing).free
 
 
-def _log_to(home: Home) -> None:
+def _configure_logging(home: Home) -> None:
     handler = logging.handlers.RotatingFileHandler(
-        home.log, maxBytes=LOG_BYTES, backupCount=LOG_FILES, encoding="utf-8"
+        home.log, maxBytes=MAX_LOG_BYTES, backupCount=LOG_BACKUP_COUNT, encoding="utf-8"
     )
     logging.basicConfig(
         handlers=[handler],
@@ -282,83 +292,6 @@ def _log_to(home: Home) -> None:
     )
     for noisy in ("botocore", "urllib3", "waitress.queue", "werkzeug", "docker", "testcontainers"):
         logging.getLogger(noisy).setLevel(logging.WARNING)
-
-
-# Whether a running region's home is still its own: folders get moved, deleted and made again while it runs.
-#
-# A region whose home is gone cannot be found or stopped, and the old path may hold a newer region's files. So it ends
-# by itself. If the home is still there, it restores missing files.
-#
-# The same goes for the program: once aurora-lab or its environment is deleted, a region can't start anything new. It
-# ends, and all is back once aurora-lab is installed again.
-
-PROGRAM = Path(__file__)
-UPDATE_SECONDS = 30.0
-"""How long the program may be missing: installers remove the old one before they write the new one."""
-
-
-class TakenError(Exception):
-    """Another process has this home."""
-
-
-class OwnHome:
-    """A home that this process has locked. Raises TakenError."""
-
-    def __init__(self, home: Home) -> None:
-        self._home = home
-        self._folder = os.open(home.folder, os.O_RDONLY)
-        """The folder itself, wherever it is moved to."""
-        self._locks: list[FileLock] = []
-        self._state: tuple[int, int] | None = None
-        self._installed = time.monotonic()
-        self._lock = self._take()
-
-    def keep(self, info: RegionInfo) -> bool:
-        """Make sure that clients find the region by `info`. False if it must end: home or program is gone."""
-        if PROGRAM.exists():
-            self._installed = time.monotonic()
-        elif time.monotonic() - self._installed > UPDATE_SECONDS:
-            log.warning("aurora-lab is no longer installed at %s", PROGRAM.parent.parent)
-            return False
-        state = _identity(self._home.state)
-        self._state = self._state or state
-        if state is None or state != self._state:
-            return False
-        if _identity(self._home.lock_file) != self._lock:
-            try:
-                self._lock = self._take()
-            except TakenError:
-                return False
-        if not self._home.info_file.exists():
-            log.warning("%s was removed, writing it again", self._home.info_file)
-            self._home.write_info(info)
-        return True
-
-    def leave(self) -> None:
-        """Remove this region's `region.json`, unless another region has replaced it, and unlock the home."""
-        with contextlib.suppress(OSError):
-            if _identity(self._home.lock_file.name, self._folder) == self._lock:
-                os.unlink(self._home.info_file.name, dir_fd=self._folder)
-        os.close(self._folder)
-        for lock in self._locks:
-            lock.release()
-
-    def _take(self) -> tuple[int, int] | None:
-        lock = FileLock(self._home.lock_file, timeout=0)
-        try:
-            lock.acquire()
-        except Timeout as error:
-            raise TakenError from error
-        self._locks.append(lock)
-        return _identity(self._home.lock_file)
-
-
-def _identity(file: Path | str, folder: int | None = None) -> tuple[int, int] | None:
-    """The file's identity, which renaming doesn't change; None if there is no file."""
-    with contextlib.suppress(OSError):
-        found = os.stat(file, dir_fd=folder)
-        return found.st_dev, found.st_ino
-    return None
 
 
 if __name__ == "__main__":

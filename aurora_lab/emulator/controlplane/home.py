@@ -1,4 +1,4 @@
-"""The home folder of a region: where its files are, and how a client finds the region that runs on it."""
+"""A region's home folder: the paths of its files, and the information that clients need to find the region."""
 
 from __future__ import annotations
 
@@ -16,45 +16,44 @@ from pathlib import Path
 import platformdirs
 
 DEFAULT_REGION = "us-west-2"
-"""Not us-east-1: an AWS CLI that is not the lab's own (see `aws_cli.py`) may call real AWS there."""
+"""Not us-east-1, where an AWS CLI other than the lab's (see `aws_cli.py`) may call real AWS."""
 
 ACCOUNT = "123456789012"
 DUMMY_KEY = "AURORALABDUMMYKEY"
 DUMMY_SECRET = "aurora-lab-dummy-secret"
 
 TOKEN_HEADER = "X-Aurora-Lab-Token"
-"""Carries the region's token in calls to the lab interface that change something."""
+"""The HTTP header that carries the region's token in lab API calls that change something."""
 
-PRIVATE = re.compile(
+PRIVATE_ENTRIES = re.compile(
     r"region\..+|regions|guests|programs|progress\.txt|course|jupyter|cli\.log|update\.lock|notices\.txt"
 )
-"""The home's entries that are closed to other users of the machine."""
-SHOWN = re.compile(r"data|certificates|aws-config|lost\+found")
-"""The home's other entries: servers' files, with their own owner and mode, and files without secrets."""
+"""Matches the home's entries that other users of the machine must not access."""
+PUBLIC_ENTRIES = re.compile(r"data|certificates|aws-config|lost\+found")
+"""Matches the home's other entries: server files, which have their own owner and mode, and files without secrets."""
 
 
-MEMORY = Path("/dev/shm")
-"""Linux's memory-backed disk, where there is one."""
+SHARED_MEMORY_DIR = Path("/dev/shm")
+"""Linux's memory-backed file system. It may not exist."""
 
 
 @dataclass(frozen=True, slots=True)
 class RegionInfo:
-    """What the running region publishes in `region.json`, for clients."""
+    """The connection details that a running region publishes in `region.json`."""
 
     pid: int
     http_port: int
-    """The port of the AWS API, and of the lab's own interface under `/_lab/`."""
+    """The port of the AWS API, and of the lab API under `/_lab/`."""
     address: str
     """The loopback address on which the endpoint router listens."""
     port: int
     """The router's port: 5432 if that was free."""
     token: str
-    """Needed by calls under `/_lab/` that change something."""
+    """Required by calls under `/_lab/` that change something."""
     region: str
     runtime: str
     fault_key: str = ""
-    """Allows its holder to cause faults and to set the global lag, and nothing else: graded notebooks have it
-    instead of the token."""
+    """Authorizes only injecting faults and setting the global lag. Graded notebooks get it instead of the token."""
 
     @property
     def url(self) -> str:
@@ -62,50 +61,51 @@ class RegionInfo:
         return f"http://127.0.0.1:{self.http_port}"
 
 
-def fault_key(token: str) -> str:
-    """A region's key for causing faults, derived from its token."""
+def derive_fault_key(token: str) -> str:
+    """Return the key that authorizes fault injection, derived from the region's token."""
     return hmac.new(token.encode(), b"fault", hashlib.sha256).hexdigest()
 
 
 def default_home() -> Path:
-    """`$AURORA_LAB_HOME`, or the user's data folder (root: a folder that the servers' user can reach)."""
-    if given := os.environ.get("AURORA_LAB_HOME"):
-        return Path(given).expanduser().absolute()
+    """Return `$AURORA_LAB_HOME` or the user's data folder. For root, use a folder that the servers' user can reach."""
+    if configured := os.environ.get("AURORA_LAB_HOME"):
+        return Path(configured).expanduser().absolute()
     if sys.platform != "win32" and os.geteuid() == 0:
         return Path("/var/lib/aurora-lab/home")
     return Path(platformdirs.user_data_dir("aurora-lab"))
 
 
 class Home:
-    """The folder that holds all files of one region, and of the lab's further Regions."""
+    """The folder that holds all files of one region, including those of the lab's additional Regions."""
 
     def __init__(self, folder: Path, data: Path | None = None) -> None:
-        """`data`: the folder for the servers' files of a further Region; see the property `data`."""
+        """For an additional Region, `data` overrides the folder for server files."""
         self.folder = folder
         self.region = ""
         """The Region that this home's clients call, such as `eu-west-1`; empty for the lab's first Region."""
         self._data = data
 
     @property
-    def regions(self) -> Path:
-        """The folder with a home for each further Region, by its name."""
+    def regions_folder(self) -> Path:
+        """The folder that contains the home of each additional Region, by name."""
         return self.folder / "regions"
 
     @property
-    def regions_data(self) -> Path:
-        """The folder for the servers' files of the further Regions."""
+    def regions_data_folder(self) -> Path:
+        """The folder for the server files of the additional Regions."""
         return self.data / "regions"
 
-    def of_region(self, name: str) -> Home:
-        return Home(self.regions / name, self.regions_data / name)
+    def region_home(self, name: str) -> Home:
+        return Home(self.regions_folder / name, self.regions_data_folder / name)
 
     @property
     def state(self) -> Path:
+        """The SQLite state file."""
         return self.folder / "region.sqlite3"
 
     @property
     def info_file(self) -> Path:
-        """This file is written when the region is ready, and removed when it stops."""
+        """The file that is written when the region is ready, and removed when it stops."""
         return self.folder / "region.json"
 
     @property
@@ -127,98 +127,115 @@ class Home:
         return self.certificates / "global-bundle.pem"
 
     @property
-    def programs(self) -> Path:
+    def programs_folder(self) -> Path:
         """The folder that is first on the PATH of lab shells; see `client/launchers.py`."""
         return self.folder / "programs"
 
     @property
     def guests_file(self) -> Path:
-        """The file that lists the users whom the region answers besides its owner; see `api/access_control.py`."""
+        """The file that lists the users, other than the owner, who may use the region; see `api/access_control.py`."""
         return self.folder / "guests"
 
-    def close_to_others(self) -> None:
-        """Make the folder, or close it if it was open: other users of this machine can't look inside.
+    def ensure_private(self) -> None:
+        """Create the folder if necessary, and deny other users of this machine access to it.
 
-        If other people's files are in it, only the region's own are closed. Raises OSError.
+        If it also holds unrelated files, restrict only the region's own. Raises OSError.
         """
-        # Root's servers run as another user, who may pass through to their files, but not list the folder.
-        most = 0o711 if sys.platform != "win32" and os.geteuid() == 0 else 0o700
-        self.folder.mkdir(mode=most, parents=True, exist_ok=True)
+        # Root's servers run as another user, who must be able to traverse the folder but not list it.
+        max_mode = 0o711 if sys.platform != "win32" and os.geteuid() == 0 else 0o700
+        self.folder.mkdir(mode=max_mode, parents=True, exist_ok=True)
         entries = [entry for entry in self.folder.iterdir() if not entry.is_symlink()]
         for entry in entries:
-            if PRIVATE.fullmatch(entry.name):
-                _close(entry, 0o700)
-        if all(PRIVATE.fullmatch(entry.name) or SHOWN.fullmatch(entry.name) for entry in entries):
-            _close(self.folder, most)
-        shared = self._places[1].parent
+            if PRIVATE_ENTRIES.fullmatch(entry.name):
+                _restrict_mode(entry, 0o700)
+        if all(
+            PRIVATE_ENTRIES.fullmatch(entry.name) or PUBLIC_ENTRIES.fullmatch(entry.name) for entry in entries
+        ):
+            _restrict_mode(self.folder, max_mode)
+        shared = self._data_locations[1].parent
         if self.data.parent == shared:
-            # Every user may make folders there, also one of this name, whose contents they could change.
+            # Any user can create folders there, so another user could have created this one and could alter it.
             shared.mkdir(mode=0o755, exist_ok=True)
             if shared.lstat().st_uid != os.geteuid():
                 raise PermissionError(errno.EPERM, "it belongs to another user", str(shared))
 
     @property
     def data(self) -> Path:
-        """The folder for the servers' files.
+        """The folder for server files.
 
-        In the home, unless the servers' user cannot reach that, or the learner asked for memory-backed disk
-        with `AURORA_LAB_MEMORY=1` (fast; gone when the machine restarts).
+        It is inside the home, unless the servers' user can't reach that, or `AURORA_LAB_MEMORY=1` selects the
+        memory-backed disk (fast, but lost when the machine restarts).
         """
         if self._data is not None:
             return self._data
-        own, memory, apart = self._places
-        if os.environ.get("AURORA_LAB_MEMORY") == "1" and MEMORY.is_dir():
-            return memory
+        in_home, in_memory, system_wide = self._data_locations
+        if os.environ.get("AURORA_LAB_MEMORY") == "1" and SHARED_MEMORY_DIR.is_dir():
+            return in_memory
         if sys.platform == "win32" or os.geteuid() != 0:
-            return own
-        # Files that are elsewhere already stay there, even if the home can be reached later on.
-        return apart if not _reachable_by_others(self.folder) or (_used(apart) and not _used(own)) else own
+            return in_home
+        # Existing files outside the home stay there, even if the home becomes reachable later.
+        return (
+            system_wide
+            if not _is_reachable_by_others(self.folder)
+            or (_contains_clusters(system_wide) and not _contains_clusters(in_home))
+            else in_home
+        )
 
     @property
-    def _places(self) -> tuple[Path, Path, Path]:
-        """Where the servers' files may be: in the home, in memory, or where root's servers can go."""
+    def _data_locations(self) -> tuple[Path, Path, Path]:
+        """The possible folders for server files: in the home, in memory, and where root's servers can reach them."""
         name = hashlib.sha256(str(self.folder.absolute()).encode()).hexdigest()[:12]
-        memory = MEMORY / f"aurora-lab-{getattr(os, 'getuid', int)()}" / name
+        memory = SHARED_MEMORY_DIR / f"aurora-lab-{getattr(os, 'getuid', int)()}" / name
         return self.folder / "data", memory, Path("/var/lib/aurora-lab/data") / name
 
-    def data_elsewhere(self) -> str:
-        """What to do if the clusters' files are not where the servers look for them; else empty."""
-        _, memory, _ = self._places
-        found = next((place for place in self._places if place != self.data and _used(place)), None)
-        if self._data is not None or found is None or _used(self.data):
+    def misplaced_data_message(self) -> str:
+        """Return advice for the user if the clusters' files aren't in `data`, and "" otherwise."""
+        _, memory, _ = self._data_locations
+        location = next(
+            (
+                candidate
+                for candidate in self._data_locations
+                if candidate != self.data and _contains_clusters(candidate)
+            ),
+            None,
+        )
+        if self._data is not None or location is None or _contains_clusters(self.data):
             return ""
-        said = f"The files of this region's clusters lie in {found}"
-        if found == memory:
-            return f"{said}, on memory-backed disk. Start it with AURORA_LAB_MEMORY=1."
+        prefix = f"The files of this region's clusters are in {location}"
+        if location == memory:
+            return f"{prefix}, on memory-backed disk. Start it with AURORA_LAB_MEMORY=1."
         if self.data == memory:
-            return f"{said}, and not on memory-backed disk. Start it without AURORA_LAB_MEMORY."
-        above = (self.folder, *self.folder.parents)
-        closed = " ".join(str(path) for path in above if path.exists() and not _open_to_others(path))
+            return f"{prefix}, and not on memory-backed disk. Start it without AURORA_LAB_MEMORY."
+        ancestors = (self.folder, *self.folder.parents)
+        inaccessible = " ".join(
+            str(path) for path in ancestors if path.exists() and not _is_traversable_by_others(path)
+        )
         return (
-            f"{said}, and servers, which do not run as root, cannot enter {closed}. Let them in with "
-            f"`chmod o+x {closed}`, or move the home to a folder that every user may enter, and name it with --home."
+            f"{prefix}, and servers, which do not run as root, cannot enter {inaccessible}. Grant access with "
+            f"`chmod o+x {inaccessible}`, or move the home to a folder that every user may enter, and name it "
+            "with --home."
         )
 
     def info(self) -> RegionInfo | None:
-        """What the region last published, or None. The caller has to find out whether it still runs."""
+        """Return the contents of `region.json`, or None. The caller must check whether the region is still running."""
         try:
             return RegionInfo(**json.loads(self.info_file.read_text()))
         except (FileNotFoundError, ValueError, TypeError):
             return None
 
     def write_info(self, info: RegionInfo) -> None:
-        """Publish `info`, readable by this user only (it holds the token)."""
+        """Write `region.json`, readable only by this user because it holds the token."""
         temporary = self.info_file.with_suffix(".new")
         temporary.touch(mode=0o600)
         temporary.write_text(json.dumps(asdict(info)))
         temporary.replace(self.info_file)
 
     def environment(self, info: RegionInfo) -> dict[str, str]:
-        """The variables that point AWS clients and libpq to the region instead of AWS.
+        """Return the environment variables that point AWS clients and libpq at the region instead of AWS.
 
-        They always carry dummy keys, so that no command of a learner can reach a real account by mistake.
+        They always include dummy keys, so that a learner's command can't reach a real account by mistake.
         """
-        empty = str(self.folder / "aws-config")
+        empty_config = str(self.folder / "aws-config")
         return {
             "AURORA_LAB_HOME": str(self.folder),
             "AWS_ENDPOINT_URL": info.url,
@@ -226,10 +243,10 @@ class Home:
             "AWS_SECRET_ACCESS_KEY": DUMMY_SECRET,
             "AWS_REGION": info.region,
             "AWS_DEFAULT_REGION": info.region,
-            "AWS_CONFIG_FILE": empty,
-            "AWS_SHARED_CREDENTIALS_FILE": empty,
+            "AWS_CONFIG_FILE": empty_config,
+            "AWS_SHARED_CREDENTIALS_FILE": empty_config,
             "AWS_EC2_METADATA_DISABLED": "true",
-            # Version 2 of the AWS CLI would wait for a key: a notebook has none.
+            # AWS CLI version 2 would wait for a key press, which a notebook can't provide.
             "AWS_PAGER": "",
             "AWS_CLI_AUTO_PROMPT": "off",
             "PGHOSTADDR": info.address,
@@ -240,32 +257,31 @@ class Home:
 
     @property
     def bucket(self) -> Path:
-        """The folder for Aurora's own data in S3, outside the account's buckets: backups, snapshots.
+        """The folder that emulates Aurora's internal S3 storage for backups and snapshots.
 
-        It is on the servers' disk, so that a snapshot consists of links and takes no space of its own.
+        It is on the servers' disk, so that a snapshot can consist of hard links and take no extra space.
         """
         return self.data / "s3"
 
 
-def _close(path: Path, most: int) -> None:
-    """Limit a file's or folder's permissions to `most`, if it is ours and the file system has any."""
+def _restrict_mode(path: Path, max_mode: int) -> None:
+    """Clear the permission bits outside `max_mode`, if we own the path and the file system has permissions."""
     with suppress(OSError):
         mode = path.stat().st_mode & 0o7777
-        if mode & ~most:
-            path.chmod(mode & most)
+        if mode & ~max_mode:
+            path.chmod(mode & max_mode)
 
 
-def _reachable_by_others(folder: Path) -> bool:
-    """Whether another user can reach `folder` (as far as it exists)."""
-    return all(_open_to_others(path) for path in (folder, *folder.parents) if path.exists())
+def _is_reachable_by_others(folder: Path) -> bool:
+    """Return whether other users can traverse every existing folder on the path."""
+    return all(_is_traversable_by_others(path) for path in (folder, *folder.parents) if path.exists())
 
 
-def _open_to_others(folder: Path) -> bool:
+def _is_traversable_by_others(folder: Path) -> bool:
     return bool(folder.stat().st_mode & 0o001)
 
 
-def _used(data: Path) -> bool:
-    """Whether a folder for servers' files has clusters in it."""
+def _contains_clusters(data: Path) -> bool:
     try:
         return any((data / "clusters").iterdir())
     except OSError:

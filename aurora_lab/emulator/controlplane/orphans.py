@@ -1,4 +1,4 @@
-"""Servers that a region has left running, because it was killed."""
+"""Stops orphans: servers that are still running after their region was killed."""
 
 from __future__ import annotations
 
@@ -11,18 +11,18 @@ from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.runtime import processes
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, Server
 
-SERVER_SECONDS = 10.0
+STOP_TIMEOUT_SECONDS = 10.0
 
 
-def end_servers(home: Home, runtimes: tuple[str, ...] = ("embedded", "auto")) -> None:
-    """Stop every server and storage node with files below a home whose region has ended.
+def stop_orphans(home: Home, runtimes: tuple[str, ...] = ("embedded", "auto")) -> None:
+    """Stop every server and storage node with files under a home whose region has exited.
 
-    If the region's own runtime is not known, both are searched; `auto` finds containers, if there are any.
+    By default, search both runtimes, because the region's may be unknown. `auto` finds containers if there are any.
     """
-    from aurora_lab.emulator.runtime.select import select_runtime  # noqa: PLC0415 - asks the container engine
+    from aurora_lab.emulator.runtime.select import select_runtime  # noqa: PLC0415 - queries the container engine
 
-    for server in _mysql_below(home.data):  # also those of templates, and of other Regions
-        server.stop("fast", SERVER_SECONDS)
+    for server in _find_mysql_servers(home.data):  # includes those of templates and other Regions
+        server.stop("fast", STOP_TIMEOUT_SECONDS)
     if not home.data.is_dir():
         return
     for name in runtimes:
@@ -30,36 +30,37 @@ def end_servers(home: Home, runtimes: tuple[str, ...] = ("embedded", "auto")) ->
             runtime, _ = select_runtime(name, home.folder)
             if servers := runtime.find_orphans(home.data, ()):
                 with ThreadPoolExecutor(len(servers)) as threads:
-                    list(threads.map(lambda server: server.stop("fast", SERVER_SECONDS), servers))
+                    list(threads.map(lambda server: server.stop("fast", STOP_TIMEOUT_SECONDS), servers))
             runtime.kill_background_tools(home.data)
             runtime.close()
 
 
 def kill_orphans(folder: Path) -> None:
-    """Kill this machine's servers with files below a temporary folder, whose data nobody needs any more.
+    """Kill this machine's servers that have files under a temporary folder, whose data is no longer needed.
 
-    They are found by their command lines: the files may be gone, or in a mount that only their region could see.
+    They are found by their command lines, because the files may be gone, or in a mount that only their region could
+    see.
     """
-    for server in _mysql_below(folder):
+    for server in _find_mysql_servers(folder):
         server.kill()
     for main, data in list(processes.find_postmasters(folder.resolve())):
         processes.kill_server(main, data)
 
 
-def _mysql_below(folder: Path) -> list[Server]:
+def _find_mysql_servers(folder: Path) -> list[Server]:
     if not list(processes.scan_command_lines(f"--datadir={folder.resolve()}")):
         return []
-    from aurora_lab.emulator.runtime.mysql.server import find_mysql_servers  # noqa: PLC0415 - only where there is MySQL
+    from aurora_lab.emulator.runtime.mysql.server import find_mysql_servers  # noqa: PLC0415 - only needed for MySQL
 
     return list(find_mysql_servers(folder))
 
 
-def end_mysql_servers(home: Home, known: Collection[str] = ()) -> None:
-    """End the MySQL servers of all clusters below a home but the known ones, by resource id in lower case."""
+def stop_orphaned_mysql_servers(home: Home, known_clusters: Collection[str] = ()) -> None:
+    """Stop the MySQL servers under a home, except those of `known_clusters` (lower-case resource ids)."""
     clusters = home.data.resolve() / "clusters"
-    if any(clusters.glob("*/volume/seed/ibdata1")):  # to look through all processes takes a while
-        from aurora_lab.emulator.runtime.mysql.server import find_mysql_servers  # noqa: PLC0415 - only where there is MySQL
+    if any(clusters.glob("*/volume/seed/ibdata1")):  # Scanning all processes is slow.
+        from aurora_lab.emulator.runtime.mysql.server import find_mysql_servers  # noqa: PLC0415 - only needed for MySQL
 
         for server in find_mysql_servers(clusters):
-            if server.spec.data.relative_to(clusters).parts[0] not in known:
-                server.stop(seconds=SERVER_SECONDS)
+            if server.spec.data.relative_to(clusters).parts[0] not in known_clusters:
+                server.stop(seconds=STOP_TIMEOUT_SECONDS)

@@ -1,43 +1,45 @@
-"""One region: its state, its endpoints, and a worker for each cluster."""
+"""Assembles one Region from its state, its endpoints, its components and a controller for each cluster."""
 
 from __future__ import annotations
 
 import logging
 import threading
-from abc import abstractmethod
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.models import load_partitions
-from aurora_lab.emulator.controlplane.clusters.endpoints import records
-from aurora_lab.emulator.controlplane.clusters.replica_lag import replica_lag
-from aurora_lab.emulator.controlplane.clusters.worker import ClusterWorker, worker_of
-from aurora_lab.emulator.controlplane.controllers.worker import Worker, Workers, owners
-from aurora_lab.emulator.controlplane.engines.versions import Engines
-from aurora_lab.emulator.controlplane.global_databases.steps import next_step
+from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, get_cluster_controller
+from aurora_lab.emulator.controlplane.clusters.dns_records import build_dns_records
+from aurora_lab.emulator.controlplane.clusters.replica_lag import get_replica_lag_ms
+from aurora_lab.emulator.controlplane.components import COMPONENTS
+from aurora_lab.emulator.controlplane.controllers.controller import Controller
+from aurora_lab.emulator.controlplane.controllers.registry import ControllerRegistry, affected_resource_ids
+from aurora_lab.emulator.controlplane.engines.versions import VersionManager
+from aurora_lab.emulator.controlplane.global_databases.steps import reconcile_global_or_local
 from aurora_lab.emulator.controlplane.home import DEFAULT_REGION, Home
-from aurora_lab.emulator.controlplane.insights import Insights
-from aurora_lab.emulator.controlplane.orphans import end_mysql_servers
-from aurora_lab.emulator.controlplane.parts import PARTS
-from aurora_lab.emulator.controlplane.rds_instances.steps import next_database_step
-from aurora_lab.emulator.controlplane.rds_instances.worker import DatabaseWorker
+from aurora_lab.emulator.controlplane.insights.sampler import SessionSampler
+from aurora_lab.emulator.controlplane.orphans import stop_orphaned_mysql_servers
+from aurora_lab.emulator.controlplane.rds_instances.controller import RdsInstanceController
+from aurora_lab.emulator.controlplane.rds_instances.steps import run_next_rds_step
+from aurora_lab.emulator.controlplane.region_manager import ManagedRegion, RegionManager
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER,
     INSTANCE,
     REGION,
     Cluster,
-    is_database,
-    servers_of,
+    instance_server_ports,
+    is_rds_instance,
 )
+from aurora_lab.emulator.controlplane.state.auto_pause import PausedInstances, find_paused_instances
 from aurora_lab.emulator.controlplane.state.clock import LabClock
-from aurora_lab.emulator.controlplane.state.part import Watcher
-from aurora_lab.emulator.controlplane.state.pauses import Sleepers, sleepers
-from aurora_lab.emulator.controlplane.state.region_state import Front, RegionState, Siblings, load_identity
-from aurora_lab.emulator.controlplane.state.volume_engine import engine_behind, note_patches
-from aurora_lab.emulator.controlplane.store import Change, Store
+from aurora_lab.emulator.controlplane.state.component import Reconciler
+from aurora_lab.emulator.controlplane.state.frontend import Frontend
+from aurora_lab.emulator.controlplane.state.identity import load_identity
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.state.resource_engine import engine_and_version, record_minor_upgrades
+from aurora_lab.emulator.controlplane.store import DocumentChange, Store
 from aurora_lab.emulator.dataplane.plane import ClusterPlane
 from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 from aurora_lab.emulator.dataplane.template_spares import TemplateSparePool
@@ -48,128 +50,31 @@ from aurora_lab.emulator.endpoints.names import RDS_DOMAIN
 from aurora_lab.emulator.runtime.base import Runtime
 from aurora_lab.emulator.runtime.ports import find_free_port, is_port_free
 
-# The AWS Regions of one lab. It begins with one; another is made when a client first asks for it.
-#
-# All run in one process. Each has its own home inside the lab's, with its own state file; existing Regions are
-# reopened at each start. What they share is in `state/region_state.py`.
-
 log = logging.getLogger(__name__)
 
 
-class OneOfSeveral(RegionState):
-    """A Region that can be opened beside others."""
-
-    @abstractmethod
-    def another(self, name: str, home: Home) -> OneOfSeveral:
-        """One more Region of the same lab."""
-
-    @abstractmethod
-    def open(self) -> None:
-        """Resume the clusters and other resources of the state file."""
-
-    @abstractmethod
-    def halt(self) -> None:
-        """Keep the workers from taking another step; returns when the last step is done."""
-
-    @abstractmethod
-    def close(self, stop_servers: bool = True) -> None:
-        """Release everything; with `stop_servers`, stop every server, too."""
-
-
-class Regions(Siblings):
-    """The Regions of the lab that begins with `first`. Safe to share between threads."""
-
-    def __init__(self, first: OneOfSeveral) -> None:
-        self.first: OneOfSeveral = first
-        self._others: dict[str, OneOfSeveral] = {}
-        self._lock = threading.Lock()
-        self._closed = False
-
-    def all(self) -> list[OneOfSeveral]:
-        """The open Regions, the first one first."""
-        return [self.first, *self._others.values()]
-
-    def get(self, name: str) -> OneOfSeveral | None:
-        return self.first if name == self.first.name else self._others.get(name)
-
-    def open_kept(self) -> None:
-        """Open the Regions that the lab already has."""
-        for folder in sorted(self.first.home.regions.glob("*")):
-            if (folder / "region.sqlite3").exists():
-                self.open(folder.name)
-
-    def open(self, name: str) -> OneOfSeveral | None:
-        """The Region of that name, created if need be; None if AWS lacks it, or the lab is closing."""
-        found = self.get(name)
-        if found is not None:
-            return found
-        with self._lock:
-            if self._closed:
-                return None
-            if name not in self._others:
-                if name not in rds_regions():
-                    return None
-                self._others[name] = self._make(name)
-            return self._others[name]
-
-    def close(self) -> None:
-        """Close all but the first, with their servers.
-
-        All workers are halted first, because those of a global database look at each other's Regions.
-        """
-        with self._lock:
-            self._closed = True
-            others = list(self._others.values())
-        for region in (self.first, *others):
-            region.halt()
-        for region in others:
-            region.close()
-
-    def _make(self, name: str) -> OneOfSeveral:
-        first = self.first
-        home = first.home.of_region(name)
-        home.folder.mkdir(parents=True, exist_ok=True)
-        first.runtime.make_folder(home.data)
-        log.info("opening the Region %s", name)
-        region = first.another(name, home)
-        region.open()
-        return region
-
-
-def rds_regions() -> frozenset[str]:
-    """The Regions in which AWS has RDS, as botocore knows them."""
-    return frozenset(
-        name
-        for partition in load_partitions()
-        if partition["partition"] == "aws"
-        for name in partition["services"].get("rds", {}).get("endpoints", {})
-        if name in partition["regions"]
-    )
-
-
-WORKERS: Mapping[str, Callable[[RegionState, str], Worker[Any]]] = {
-    "cluster": partial(ClusterWorker, next_step=next_step),
-    "db": partial(DatabaseWorker, next_step=next_database_step),
+CONTROLLER_FACTORIES: Mapping[str, Callable[[RegionState, str], Controller[Any]]] = {
+    "cluster": partial(ClusterController, next_step=reconcile_global_or_local),
+    "db": partial(RdsInstanceController, next_step=run_next_rds_step),
 }
-"""The worker for a resource's servers, by the prefix of its resource id. DSQL clusters have a keeper instead."""
+"""The controller for each resource id prefix. DSQL clusters are managed by a component instead."""
 
 
-class Names(Watcher):
-    """Publishes where the endpoints lead now, so that a request is answered without that."""
+class DnsPublisher(Reconciler):
+    """Publishes DNS records in the background, so that a request doesn't have to wait for that."""
 
     def __init__(self, publish: Callable[[], None]) -> None:
         super().__init__("names", retry_seconds=1.0)
         self._publish = publish
 
-    def look(self) -> None:
+    def reconcile(self) -> None:
         self._publish()
 
 
-class Region(OneOfSeveral):
-    """The control plane. `open` resumes what is in the state file; `close` releases everything.
+class Region(ManagedRegion):
+    """The control plane of one Region. Any thread may call its methods.
 
-    The actions of the API change documents in the store and wake the cluster's worker, which makes the
-    servers match them. Each method may be called from any thread.
+    API actions change documents in the store and wake the cluster's controller, which makes the servers match them.
     """
 
     def __init__(
@@ -185,30 +90,32 @@ class Region(OneOfSeveral):
         stays: bool = False,
         published: PublishedPorts | None = None,
     ) -> None:
-        """If other regions use the same `templates`, nothing is made there ahead of time.
+        """Create the Region. Call `open` to resume its resources.
 
-        A `short_lived` region is never started again. With `stays`, the region keeps its process small. Other
-        machines reach only what is `published`.
-        `name` and `first` are for one more Region of the same lab (see `Regions`).
+        - `templates`: a template folder shared with other regions. Nothing is prepared there in advance.
+        - `name`, `first`: for an additional Region of the same lab (see `RegionManager`).
+        - `short_lived`: the region will never be restarted.
+        - `stays`: the region is long-running, so it keeps its process small.
+        - `published`: the only ports that other machines can reach.
         """
         store = Store(home.state, flush=not short_lived)
         identity = load_identity(store, name, first.identity if first else None)
         engines = (
             first.engines
             if first
-            else Engines(runtime, PostgreSqlTemplate(runtime, templates or home.data / "template"))
+            else VersionManager(runtime, PostgreSqlTemplate(runtime, templates or home.data / "template"))
         )
         super().__init__(home, engines, store, identity)
         self.spares = (
             TemplateSparePool(engines.default.template) if templates is None and first is None else None
         )
         self.short_lived = short_lived
-        self.regions: Regions = first.regions if first else Regions(self)
+        self.regions: RegionManager = first.regions if first else RegionManager(self)
         authority = CertificateAuthority(
             home.certificates,
             self.identity.dns_id,
             self.identity.region,
-            extra_names=(f"*.global-{self.global_id}.global.{RDS_DOMAIN}",),
+            extra_names=(f"*.global-{self.global_dns_id}.global.{RDS_DOMAIN}",),
             ca_folder=first.home.certificates if first else None,
         )
         if stays:
@@ -216,84 +123,82 @@ class Region(OneOfSeveral):
         else:
             authority.ensure_certificates()
         self.certificate, self.key = authority.certificate, authority.key
-        self.sleepers = Sleepers(self._wake_if_there)
-        self.front = first.front if first else Front(LabClock(scale), authority, published)
-        self.workers = self.add(Workers(self._new_worker))
-        self.parts = [self.add(part(self)) for part in PARTS]
-        self.front.join(self._backends, self.sleepers)
-        store.listen(self._heard)
-        self.clock.listen(self.workers.wake)
-        self._changes = self._published = 0
-        self._publishing = threading.Lock()
-        self._names = Names(self._publish)
-        self._ports: set[int] = set()
-        """Those of all servers, whether they run or not."""
+        self.paused_instances = PausedInstances(self._wake_existing_controller)
+        self.frontend = first.frontend if first else Frontend(LabClock(scale), authority, published)
+        self.controllers = self.add_component(ControllerRegistry(self._create_controller))
+        self.components = [self.add_component(component(self)) for component in COMPONENTS]
+        self.frontend.add_region(self._backend_addresses, self.paused_instances)
+        store.set_commit_listener(self._on_documents_changed)
+        self.clock.add_listener(self.controllers.wake_all)
+        self._publish_counter = self._last_published = 0
+        self._publish_lock = threading.Lock()
+        self._dns_publisher = DnsPublisher(self._publish_now)
+        self._allocated_ports: set[int] = set()
+        """The ports of all servers, running or not."""
 
-    # The methods that actions and workers call.
+    def publish_changes(self, in_background: bool = False) -> None:
+        """Inside a transaction, defer this until the commit, when other threads can see the changes."""
+        self.store.after_commit(self._dns_publisher.wake if in_background else self._publish_now)
 
-    def publish_changes(self, soon: bool = False) -> None:
-        """In a transaction, this happens after the commit: nobody else sees the changes before."""
-        self.store.afterwards(self._names.wake if soon else self._publish)
-
-    def _publish(self) -> None:
-        with self._publishing:
-            self._changes += 1
-            change = self._changes
-        serving = {name for worker in self.workers.all() for name in worker.serving()}
-        found: Mapping[str, Record] = records(self.store, self.identity, serving.__contains__)
-        paused = sleepers(self.store)
-        for part in self.parts:
-            found = {**found, **part.records()}
-        for part in self.parts:
-            found = part.detour(found)
-        with self._publishing:
-            # A later call has seen more changes: a slow thread must not bring back outdated records.
-            if change > self._published:
-                self._published = change
-                self.sleepers.replace(paused)
-                self.zone.replace_records(found, self.name)
+    def _publish_now(self) -> None:
+        with self._publish_lock:
+            self._publish_counter += 1
+            sequence = self._publish_counter
+        serving = {name for controller in self.controllers.all() for name in controller.serving_servers()}
+        zone_records: Mapping[str, Record] = build_dns_records(
+            self.store, self.identity, serving.__contains__
+        )
+        paused = find_paused_instances(self.store)
+        for component in self.components:
+            zone_records = {**zone_records, **component.dns_records()}
+        for component in self.components:
+            zone_records = component.redirect_dns_records(zone_records)
+        with self._publish_lock:
+            # A later call has seen more changes, so a slow thread must not overwrite its records.
+            if sequence > self._last_published:
+                self._last_published = sequence
+                self.paused_instances.set_paused(paused)
+                self.dns_zone.replace_records(zone_records, self.name)
         with self.changed:
             self.changed.notify_all()
 
-    def wake(self, cluster_identifier: str) -> None:
-        """In a transaction, this happens after the commit."""
+    def wake_cluster(self, cluster_identifier: str) -> None:
+        """Inside a transaction, defer this until the commit."""
         cluster = self.store.view(CLUSTER).get(cluster_identifier.lower())
         if cluster is not None:
-            self.wake_database(cluster["DbClusterResourceId"])
+            self.wake_controller(cluster["DbClusterResourceId"])
 
-    def wake_database(self, plane: str) -> None:
-        # If a new worker finds no document, its cluster has been deleted, and it ends.
-        self.store.afterwards(lambda: self.workers.get(plane).wake())
+    def wake_controller(self, resource_id: str) -> None:
+        # A new controller exits if it finds no document, because its cluster has been deleted.
+        self.store.after_commit(lambda: self.controllers.get_or_start(resource_id).wake())
 
     def parameters_changed(self, _kind: str, _group: str) -> None:
-        self.workers.wake()
+        self.controllers.wake_all()
 
-    def troubles(self, resource_id: str) -> Callable[[str], str] | None:
-        worker = self.workers.find(resource_id)
-        return worker.troubles.of if worker is not None and worker.troubles else None
+    def failure_lookup(self, resource_id: str) -> Callable[[str], str] | None:
+        controller = self.controllers.find(resource_id)
+        return controller.failures.reported_cause if controller is not None and controller.failures else None
 
-    def free_port(self) -> int:
-        port = find_free_port(self._ports)
-        self._ports.add(port)
+    def allocate_port(self) -> int:
+        port = find_free_port(self._allocated_ports)
+        self._allocated_ports.add(port)
         return port
 
-    def plane(self, resource_id: str) -> ClusterPlane:
-        engine, version = engine_behind(self, resource_id)
+    def build_data_plane(self, resource_id: str) -> ClusterPlane:
+        engine, version = engine_and_version(self, resource_id)
         folder = self.home.data / "clusters" / resource_id.lower()
         backup = self.home.bucket / "backups" / resource_id.lower()
         secrets = (self.certificate, self.key, self.identity.superuser_password)
-        plane = engine.plane(self.engines, version, folder, backup, secrets)
+        plane = engine.create_data_plane(self.engines, version, folder, backup, secrets)
         plane.volume_monitor.zone_prefix = self.name
-        if engine.of_aurora:
-            plane.servers.replica_lag_ms = replica_lag(self)
+        if engine.is_aurora:
+            plane.servers.replica_lag_ms = get_replica_lag_ms(self)
         return plane
 
-    def plane_of(self, cluster: Cluster) -> ClusterPlane:
-        return worker_of(self, cluster).plane
+    def cluster_data_plane(self, cluster: Cluster) -> ClusterPlane:
+        return get_cluster_controller(self, cluster).plane
 
-    # Start and end of the region itself.
-
-    def another(self, name: str, home: Home) -> Region:
+    def create_sibling(self, name: str, home: Home) -> Region:
         return Region(
             home,
             self.runtime,
@@ -304,96 +209,109 @@ class Region(OneOfSeveral):
         )
 
     def open(self) -> None:
-        """Resume the clusters of the state file, end servers that belong to none, and listen."""
+        """Resume the clusters in the state file, kill orphaned servers, and start listening."""
         self.engines.default.template.ensure_data_dir()
-        self._end_strays()
-        note_patches(self)
-        self.ledger.begin(self.clock.scale)
-        kept = self.store.get(REGION, "router")
+        self._kill_orphans()
+        record_minor_upgrades(self)
+        self.ledger.start_recording(self.clock.scale)
+        saved = self.store.get(REGION, "router")
         if self.regions.first is self:
-            self.front.listen((kept["host"], kept["port"]) if kept else None)
-        for port in self._own_ports() - set(self.router.ports()):
-            # A port that another program has taken meanwhile is left to it; the default port works, too.
+            self.frontend.start_router((saved["host"], saved["port"]) if saved else None)
+        for port in self._endpoint_ports() - set(self.router.ports()):
+            # Skip a port that another program has taken in the meantime. The default port still works.
             if is_port_free(self.router_address[0], port):
                 self.router.listen(port)
         self.store.put(REGION, "router", {"host": self.router_address[0], "port": self.router_address[1]})
         for cluster in self.store.view(CLUSTER).values():
-            self.workers.get(cluster["DbClusterResourceId"]).wake()
+            self.controllers.get_or_start(cluster["DbClusterResourceId"]).wake()
         for instance in self.store.view(INSTANCE).values():
-            if is_database(instance):
-                self.wake_database(instance["_lab"]["plane"])
-        self._ports |= {
-            port for item in self.store.view(INSTANCE).values() for port in servers_of(item).values()
+            if is_rds_instance(instance):
+                self.wake_controller(instance["_lab"]["plane"])
+        self._allocated_ports |= {
+            port
+            for item in self.store.view(INSTANCE).values()
+            for port in instance_server_ports(item).values()
         }
-        self._ports |= {port for part in self.parts for port in part.servers().values()}
+        self._allocated_ports |= {
+            port for component in self.components for port in component.server_ports().values()
+        }
         self.publish_changes()
-        self._names.start()
-        for part in self.parts:
-            part.open()
+        self._dns_publisher.start()
+        for component in self.components:
+            component.open()
         if self.spares is not None:
             self.spares.start()
 
-    def halt(self) -> None:
-        self.workers.halt()
+    def stop_reconciling(self) -> None:
+        self.controllers.stop_reconciling()
 
     def close(self, stop_servers: bool = True) -> None:
-        self._names.finish()
-        for part in self.parts:
-            part.close(stop_servers)
-        for worker in self.workers.take_all():
-            worker.finish(stop_servers)
+        self._dns_publisher.shut_down()
+        for component in self.components:
+            component.close(stop_servers)
+        for controller in self.controllers.pop_all():
+            controller.shut_down(stop_servers)
         if self.spares is not None:
             self.spares.close()
         if self.regions.first is self:
             self.router.close()
             self.runtime.close()
-        self.ledger.clock(0)
+        self.ledger.record_clock_scale(0)
         self.store.close()
 
-    def forget(self, resource_id: str) -> None:
-        self.workers.forget(resource_id)
+    def remove_controller(self, resource_id: str) -> None:
+        self.controllers.remove(resource_id)
 
-    def _new_worker(self, resource_id: str) -> Worker[Any]:
-        return WORKERS[resource_id.partition("-")[0]](self, resource_id)
+    def _create_controller(self, resource_id: str) -> Controller[Any]:
+        return CONTROLLER_FACTORIES[resource_id.partition("-")[0]](self, resource_id)
 
-    def _wake_if_there(self, resource_id: str) -> None:
-        worker = self.workers.find(resource_id)
-        if worker is not None:
-            worker.wake()
+    def _wake_existing_controller(self, resource_id: str) -> None:
+        controller = self.controllers.find(resource_id)
+        if controller is not None:
+            controller.wake()
 
-    def _heard(self, changes: Sequence[Change]) -> None:
-        """Called when documents have changed: their workers must not rest."""
-        for resource in {owner for change in changes for owner in owners(self.store, change)}:
-            if (worker := self.workers.find(resource)) is not None:
-                worker.wake_if_resting()
+    def _on_documents_changed(self, changes: Sequence[DocumentChange]) -> None:
+        """Wake the sleeping controllers of the changed documents."""
+        for resource in {
+            affected for change in changes for affected in affected_resource_ids(self.store, change)
+        }:
+            if (controller := self.controllers.find(resource)) is not None:
+                controller.wake_if_sleeping()
         instances = (after for kind, _, after in changes if kind == INSTANCE and after)
         if any(item.get("PerformanceInsightsEnabled") for item in instances):
-            self.part(Insights).wake_if_resting()
+            self.component(SessionSampler).wake_if_sleeping()
 
-    def _backends(self) -> list[tuple[str, int]]:
+    def _backend_addresses(self) -> list[tuple[str, int]]:
         servers = [("127.0.0.1", item["_lab"]["port"]) for item in self.store.view(INSTANCE).values()]
-        return [*servers, *(address for part in self.parts for address in part.backends())]
+        return [
+            *servers,
+            *(address for component in self.components for address in component.backend_addresses()),
+        ]
 
-    def _own_ports(self) -> set[int]:
-        """Ports that clusters and RDS instances have instead of the default one."""
-        databases = [item for item in self.store.view(INSTANCE).values() if is_database(item)]
-        ports = [item["Endpoint"]["Port"] for item in databases]
+    def _endpoint_ports(self) -> set[int]:
+        """Return the ports that clusters and RDS instances use, which may differ from the default port."""
+        rds_instances = [item for item in self.store.view(INSTANCE).values() if is_rds_instance(item)]
+        ports = [item["Endpoint"]["Port"] for item in rds_instances]
         return {*ports, *(item["Port"] for item in self.store.view(CLUSTER).values())}
 
-    def _end_strays(self) -> None:
-        known = {server.lower() for item in self.store.view(INSTANCE).values() for server in servers_of(item)}
-        known |= {server for part in self.parts for server in part.servers()}
-        for server in self.runtime.find_orphans(self.home.data, known):
-            if server.spec.data.is_relative_to(self.home.regions_data.resolve()):
-                continue  # Another Region of the lab handles its own.
-            log.warning("ending server %s, which belongs to no instance", server.spec.name)
+    def _kill_orphans(self) -> None:
+        known_servers = {
+            server.lower()
+            for item in self.store.view(INSTANCE).values()
+            for server in instance_server_ports(item)
+        }
+        known_servers |= {server for component in self.components for server in component.server_ports()}
+        for server in self.runtime.find_orphans(self.home.data, known_servers):
+            if server.spec.data.is_relative_to(self.home.regions_data_folder.resolve()):
+                continue  # Each additional Region handles its own.
+            log.warning("killing orphaned server %s, which belongs to no instance", server.spec.name)
             with suppress(ProcessLookupError):
                 server.kill()
         clusters = self.home.data / "clusters"
-        of_clusters = {str(item["DbClusterResourceId"]).lower() for item in self.store.view(CLUSTER).values()}
-        end_mysql_servers(self.home, of_clusters)
+        cluster_ids = {str(item["DbClusterResourceId"]).lower() for item in self.store.view(CLUSTER).values()}
+        stop_orphaned_mysql_servers(self.home, cluster_ids)
         for folder in self.runtime.find_background_tools(clusters.resolve()):
             owner = folder.relative_to(clusters.resolve()).parts[0]
-            if owner not in of_clusters:
-                log.warning("ending storage nodes of %s, which is no cluster", owner)
+            if owner not in cluster_ids:
+                log.warning("stopping orphaned storage nodes of %s, which is not a known cluster", owner)
                 self.runtime.kill_background_tools(clusters / owner)

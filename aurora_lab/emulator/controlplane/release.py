@@ -1,6 +1,7 @@
-"""Which release of aurora-lab this is, determined by its own source, and which ones have run on a home.
+"""Identifies this release of aurora-lab by a digest of its source, and records which releases have run on a home.
 
-Nobody has to raise a number, and a checkout, an installed wheel and a plain copy of one commit have the same.
+No version number has to be raised by hand. A checkout, an installed wheel and a plain copy of one commit have the
+same digest.
 """
 
 from __future__ import annotations
@@ -15,24 +16,23 @@ from aurora_lab.emulator.controlplane.resources.documents import REGION
 from aurora_lab.emulator.controlplane.store import Store
 
 DISTRIBUTIONS = ("aurora-lab", "aurora-lab-region")
-"""The whole lab, and the region alone (`docker/region`): both have the package."""
-PACKAGE = Path(__file__).resolve().parents[2]
-BEHIND = ("models", "emulator")
-"""The packages that a region's process runs; other changes don't call for a new process."""
-APART = frozenset({"__pycache__", "_course"})
+"""The whole lab, and the region alone (`docker/region`). Both contain this package."""
+PACKAGE_DIR = Path(__file__).resolve().parents[2]
+REGION_PACKAGES = ("models", "emulator")
+"""The packages that a region's process runs. Changes elsewhere don't require a restart."""
+EXCLUDED_FOLDERS = frozenset({"__pycache__", "_course"})
 """Folders without source: Python's compiled files, and the lessons, which only an installed package has."""
-KEPT = 500
-"""Releases that a home remembers."""
+MAX_RECORDED_RELEASES = 500
 
 
 @cache
-def version() -> str:
-    """As `0.1.0+5f3c9a2b81`: the distribution's version, and the digest of all of the package's source."""
-    return f"{_number()}+{_digest('')}"
+def release_version() -> str:
+    """Return the distribution's version and a digest of the package's source, such as `0.1.0+5f3c9a2b81`."""
+    return f"{_distribution_version()}+{_source_digest('')}"
 
 
-def _number() -> str:
-    from importlib import metadata  # noqa: PLC0415 - a region is ready without it
+def _distribution_version() -> str:
+    from importlib import metadata  # noqa: PLC0415 - not needed for startup
 
     for name in DISTRIBUTIONS:
         with suppress(metadata.PackageNotFoundError):
@@ -40,32 +40,32 @@ def _number() -> str:
     return "0"
 
 
-def code() -> str:
-    """The digest of the code that a region's process runs."""
-    return _digest(*BEHIND)
+def region_code_digest() -> str:
+    """Return the digest of the code that a region's process runs."""
+    return _source_digest(*REGION_PACKAGES)
 
 
 @cache
-def _digest(*folders: str) -> str:
+def _source_digest(*folders: str) -> str:
     digest = hashlib.sha256()
     for folder in folders:
-        for parent, below, files in os.walk(PACKAGE / folder):
-            below[:] = sorted(set(below) - APART)
-            inside = os.path.relpath(parent, PACKAGE)
+        for parent, subfolders, files in os.walk(PACKAGE_DIR / folder):
+            subfolders[:] = sorted(set(subfolders) - EXCLUDED_FOLDERS)
+            relative = os.path.relpath(parent, PACKAGE_DIR)
             for name in sorted(files):
-                if not name.startswith("."):  # an editor's
-                    # Without pathlib, which would take a twentieth of a region's start.
+                if not name.startswith("."):  # Skip editors' temporary files.
+                    # Avoid pathlib, which would add 5% to a region's startup time.
                     with suppress(FileNotFoundError), open(f"{parent}/{name}", "rb", 0) as file:  # noqa: PTH123
-                        digest.update(f"{inside}/{name}\0".encode() + file.read() + b"\0")
+                        digest.update(f"{relative}/{name}\0".encode() + file.read() + b"\0")
     return digest.hexdigest()[:10]
 
 
-def remember(store: Store) -> None:
-    """Record that this release's region runs on the home of `store`."""
-    ran = [each for each in releases(store) if each != code()]
-    store.put(REGION, "releases", {"ran": [*ran, code()][-KEPT:]})
+def record_release(store: Store) -> None:
+    """Record that this release is running on the home of `store`."""
+    earlier = [digest for digest in recorded_releases(store) if digest != region_code_digest()]
+    store.put(REGION, "releases", {"ran": [*earlier, region_code_digest()][-MAX_RECORDED_RELEASES:]})
 
 
-def releases(store: Store) -> list[str]:
-    """The releases that have run on this home, the last one to start at the end."""
-    return list((store.stored(REGION, "releases") or {}).get("ran", []))
+def recorded_releases(store: Store) -> list[str]:
+    """Return the digests of the releases that have run on this home, the most recent last."""
+    return list((store.get_uncached(REGION, "releases") or {}).get("ran", []))

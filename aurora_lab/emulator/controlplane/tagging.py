@@ -1,4 +1,7 @@
-"""The Resource Groups Tagging API: tags of resources of many services, read and written in one place."""
+"""The Resource Groups Tagging API (`aws resourcegroupstaggingapi`): reads and writes tags across services.
+
+It covers the emulator's own RDS and DSQL resources, and those of moto's services.
+"""
 
 from __future__ import annotations
 
@@ -8,83 +11,86 @@ from typing import Any, Final
 
 from aurora_lab.emulator.controlplane.alarms import ALARM
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
-from aurora_lab.emulator.controlplane.dsql.clusters import KIND as DSQL_CLUSTER
+from aurora_lab.emulator.controlplane.dsql.documents import DSQL_CLUSTER as DSQL_CLUSTER
 from aurora_lab.emulator.controlplane.dsql.provider import DsqlProvider
-from aurora_lab.emulator.controlplane.managed_passwords import SECRET
 from aurora_lab.emulator.controlplane.metadata.tags import (
     add_tags,
-    as_dict,
-    as_list,
+    list_tags,
+    remove_tags_by_key,
     resource_exists,
-    tags_of,
-    take_tags,
+    tags_to_dict,
+    tags_to_list,
 )
-from aurora_lab.emulator.controlplane.notifications import RULE, TOPIC, Notifications
+from aurora_lab.emulator.controlplane.notifications.publisher import EventPublisher
+from aurora_lab.emulator.controlplane.notifications.subscriptions import EVENT_RULE, SNS_TOPIC
 from aurora_lab.emulator.controlplane.resources.documents import TAGS
-from aurora_lab.emulator.controlplane.security_groups.rules import GROUP
-from aurora_lab.emulator.controlplane.state.common import parse_arn
+from aurora_lab.emulator.controlplane.secrets_manager import SECRET
+from aurora_lab.emulator.controlplane.security_groups.rules import EC2_SECURITY_GROUP
+from aurora_lab.emulator.controlplane.state.arns import parse_arn
+from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.global_databases import GLOBAL_DATABASE
-from aurora_lab.emulator.controlplane.state.part import Actions
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind
 
-# All resources with tags in a Region: RDS's and DSQL's, which are the region's own, and moto's.
-
 Tags = dict[str, str]
-MOTO: Final[Mapping[str, Kind[Document] | None]] = {
+MOTO_SERVICES: Final[Mapping[str, Kind[Document] | None]] = {
     "cloudwatch": ALARM,
-    "ec2": GROUP,
-    "events": RULE,
+    "ec2": EC2_SECURITY_GROUP,
+    "events": EVENT_RULE,
     "kms": None,
     "logs": None,
     "s3": None,
     "secretsmanager": SECRET,
-    "sns": TOPIC,
+    "sns": SNS_TOPIC,
     "sqs": Kind("SqsQueue"),
 }
-"""moto's services that support tags, and the kind of document that the state file keeps for them."""
+"""The moto services that support tags, each with the kind of document under which its resources are persisted."""
+
+SERVICE = "resourcegroupstaggingapi"
+DEFAULT_RESOURCES_PER_PAGE = 50
+TAGS_PER_PAGE_RANGE = range(100, 501)
 
 
 class UnknownResourceError(Exception):
-    """No service here has a resource with this ARN that can be tagged."""
+    """No emulated service has a taggable resource with this ARN."""
 
 
-def tagged(region: RegionState, services: Iterable[str]) -> Iterator[tuple[str, Tags]]:
-    """ARN and tags of each resource that has or had tags, in the given services, or in all."""
-    wanted = set(services)
-    if not wanted or "rds" in wanted:
-        yield from _of_rds(region)
-    if not wanted or "dsql" in wanted:
+def tagged_resources(region: RegionState, services: Iterable[str]) -> Iterator[tuple[str, Tags]]:
+    """Yield the ARN and tags of each resource that has or had tags. Empty `services` selects all services."""
+    selected = set(services)
+    if not selected or "rds" in selected:
+        yield from _tagged_rds_resources(region)
+    if not selected or "dsql" in selected:
         yield from ((item["arn"], item["tags"]) for item in region.store.all(DSQL_CLUSTER) if item["tags"])
-    for service, kept in MOTO.items():
+    for service, kind in MOTO_SERVICES.items():
         # Loading one of moto's services takes seconds and memory, and an unused service has no tags.
-        used = f"moto.{service}.models" in sys.modules or bool(kept and region.store.all(kept))
-        if used and (not wanted or service in wanted):
-            yield from _of_moto(region, service)
+        is_used = f"moto.{service}.models" in sys.modules or bool(kind and region.store.all(kind))
+        if is_used and (not selected or service in selected):
+            yield from _tagged_moto_resources(region, service)
 
 
-def tag(region: RegionState, arn: str, tags: Tags) -> None:
-    """Raises UnknownResourceError, and the service's own errors."""
-    service = _service(region, arn)
+def tag_arn(region: RegionState, arn: str, tags: Tags) -> None:
+    """Add tags to a resource. Raises UnknownResourceError, or the service's own errors."""
+    service = _require_service(region, arn)
     if service == "rds":
-        add_tags(region, arn, as_list(tags))
+        add_tags(region, arn, tags_to_list(tags))
     elif service == "dsql":
         DsqlProvider(region).tag_resource(resourceArn=arn, tags=tags)
     else:
-        _change(region, service, "tag_resource", arn, tags)
+        _change_moto_tags(region, service, "tag_resource", arn, tags)
 
 
-def untag(region: RegionState, arn: str, keys: Sequence[str]) -> None:
-    service = _service(region, arn)
+def untag_arn(region: RegionState, arn: str, keys: Sequence[str]) -> None:
+    service = _require_service(region, arn)
     if service == "rds":
-        take_tags(region, arn, keys)
+        remove_tags_by_key(region, arn, keys)
     elif service == "dsql":
         DsqlProvider(region).untag_resource(resourceArn=arn, tagKeys=list(keys))
     else:
-        _change(region, service, "untag_resource", arn, list(keys))
+        _change_moto_tags(region, service, "untag_resource", arn, list(keys))
 
 
-def _of_rds(region: RegionState) -> Iterator[tuple[str, Tags]]:
+def _tagged_rds_resources(region: RegionState) -> Iterator[tuple[str, Tags]]:
     arns = list(region.store.view(TAGS))
     if region.regions.first is region:
         arns += [
@@ -92,48 +98,45 @@ def _of_rds(region: RegionState) -> Iterator[tuple[str, Tags]]:
         ]
     for arn in arns:
         if resource_exists(region, arn):
-            yield arn, as_dict(tags_of(region, arn))
+            yield arn, tags_to_dict(list_tags(region, arn))
 
 
-def _of_moto(region: RegionState, service: str) -> list[tuple[str, Tags]]:
-    opened = region.part(Notifications).moto
-    if opened is None:
+def _tagged_moto_resources(region: RegionState, service: str) -> list[tuple[str, Tags]]:
+    open_moto = region.component(EventPublisher).open_moto
+    if open_moto is None:
         return []
-    with opened(service) as backend:
+    with open_moto(service) as backend:
         return [(item.arn, dict(item.tags)) for item in backend.iter_tagged_resources() if item.tags]
 
 
-def _service(region: RegionState, arn: str) -> str:
-    found = parse_arn(arn)
-    if found is None or found.service not in {"rds", "dsql", *MOTO}:
-        raise UnknownResourceError(f"{arn} is of no service whose tags this local region has.")
-    if found.account not in ("", region.account) or found.region not in ("", region.name):
+def _require_service(region: RegionState, arn: str) -> str:
+    parsed = parse_arn(arn)
+    if parsed is None or parsed.service not in {"rds", "dsql", *MOTO_SERVICES}:
+        raise UnknownResourceError(
+            f"{arn} belongs to a service whose tags this local region doesn't support."
+        )
+    if parsed.account not in ("", region.account) or parsed.region not in ("", region.name):
         raise UnknownResourceError(f"{arn} is not in this Region and account.")
-    return found.service
+    return parsed.service
 
 
-def _change(region: RegionState, service: str, how: str, arn: str, what: Any) -> None:
-    opened = region.part(Notifications).moto
-    if opened is None:
+def _change_moto_tags(
+    region: RegionState, service: str, method_name: str, arn: str, tags_or_keys: Any
+) -> None:
+    open_moto = region.component(EventPublisher).open_moto
+    if open_moto is None:
         raise UnknownResourceError(f"{arn} does not exist.")
-    with opened(service) as backend:
+    with open_moto(service) as backend:
         if all(item.arn != arn for item in backend.iter_tagged_resources()):
             raise UnknownResourceError(f"{arn} does not exist.")
         try:
-            getattr(backend, how)(arn, what)
+            getattr(backend, method_name)(arn, tags_or_keys)
         except NotImplementedError:
-            raise UnknownResourceError(f"Tag resources of {service} by its own API.") from None
-
-
-# The actions of the Resource Groups Tagging API (`aws resourcegroupstaggingapi`).
-
-SERVICE = "resourcegroupstaggingapi"
-RESOURCES_A_PAGE = 50
-TAGS_A_PAGE = range(100, 501)
+            raise UnknownResourceError(f"Use the {service} API to tag this resource.") from None
 
 
 class TaggingProvider(Actions):
-    """A method for each operation; those without one are answered as not implemented."""
+    """One method per action. Missing actions get a "not implemented" error."""
 
     def get_resources(
         self,
@@ -145,56 +148,60 @@ class TaggingProvider(Actions):
         ResourceTypeFilters: Sequence[str] = (),
         ResourceARNList: Sequence[str] = (),
     ) -> dict[str, Any]:
-        """The resources that have or had tags, ordered by ARN."""
+        """Return the resources that have or had tags, ordered by ARN."""
         paged = PaginationToken or ResourcesPerPage or TagsPerPage
         if ResourceARNList and (TagFilters or ResourceTypeFilters or paged):
-            raise _invalid("ResourceARNList goes with neither filters nor pages.")
-        if not 1 <= (ResourcesPerPage or 1) <= 100:
-            raise _invalid("ResourcesPerPage must be from 1 to 100.")
-        if TagsPerPage is not None and TagsPerPage not in TAGS_A_PAGE:
-            raise _invalid("TagsPerPage must be from 100 to 500.")
-        if not (PaginationToken or "0").isdecimal():
-            raise aws_error(
-                "PaginationTokenExpiredException", "This PaginationToken is not one of ours.", SERVICE
+            raise _invalid_parameter_error(
+                "ResourceARNList can't be combined with filters or pagination parameters."
             )
-        types = [each.partition(":")[0] for each in ResourceTypeFilters]
+        if not 1 <= (ResourcesPerPage or 1) <= 100:
+            raise _invalid_parameter_error("ResourcesPerPage must be from 1 to 100.")
+        if TagsPerPage is not None and TagsPerPage not in TAGS_PER_PAGE_RANGE:
+            raise _invalid_parameter_error("TagsPerPage must be from 100 to 500.")
+        if not (PaginationToken or "0").isdecimal():
+            raise aws_error("PaginationTokenExpiredException", "The PaginationToken is not valid.", SERVICE)
+        types = [criterion.partition(":")[0] for criterion in ResourceTypeFilters]
         types += [arn.service for arn in map(parse_arn, ResourceARNList) if arn is not None]
-        found = sorted(
+        resources = sorted(
             (arn, tags)
-            for arn, tags in tagged(self.region, types)
+            for arn, tags in tagged_resources(self.region, types)
             if (not ResourceARNList or arn in ResourceARNList)
-            and (not ResourceTypeFilters or _is_of_type(arn, ResourceTypeFilters))
-            and all(_passes(tags, each) for each in TagFilters)
+            and (not ResourceTypeFilters or _has_resource_type(arn, ResourceTypeFilters))
+            and all(_matches_tag_filter(tags, criterion) for criterion in TagFilters)
         )
         start = int(PaginationToken or 0)
-        end = len(found) if ResourceARNList else start + (ResourcesPerPage or RESOURCES_A_PAGE)
-        page = _with_tags(found[start:end], TagsPerPage)
+        end = len(resources) if ResourceARNList else start + (ResourcesPerPage or DEFAULT_RESOURCES_PER_PAGE)
+        page = _limit_by_tag_count(resources[start:end], TagsPerPage)
         end = start + len(page)
         return {
-            "ResourceTagMappingList": [{"ResourceARN": arn, "Tags": as_list(tags)} for arn, tags in page],
-            "PaginationToken": str(end) if end < len(found) else "",
+            "ResourceTagMappingList": [
+                {"ResourceARN": arn, "Tags": tags_to_list(tags)} for arn, tags in page
+            ],
+            "PaginationToken": str(end) if end < len(resources) else "",
         }
 
     def get_tag_keys(self) -> dict[str, Any]:
-        return {"TagKeys": sorted({key for _, tags in tagged(self.region, ()) for key in tags})}
+        return {"TagKeys": sorted({key for _, tags in tagged_resources(self.region, ()) for key in tags})}
 
     def get_tag_values(self, *, Key: str) -> dict[str, Any]:
-        return {"TagValues": sorted({tags[Key] for _, tags in tagged(self.region, ()) if Key in tags})}
+        return {
+            "TagValues": sorted({tags[Key] for _, tags in tagged_resources(self.region, ()) if Key in tags})
+        }
 
     def list_required_tags(self) -> dict[str, Any]:
-        """Required tags come from an organization's tag policies, and there is no organization."""
+        """Return an empty list. Required tags come from an organization's tag policies, and the lab has none."""
         return {"RequiredTags": []}
 
     def tag_resources(self, *, ResourceARNList: Sequence[str], Tags: Mapping[str, str]) -> dict[str, Any]:
-        """Add or change tags. The answer names the resources for which that failed."""
-        return _each(ResourceARNList, lambda arn: tag(self.region, arn, dict(Tags)))
+        """Add or change tags. The response lists the resources for which that failed."""
+        return _apply_to_each(ResourceARNList, lambda arn: tag_arn(self.region, arn, dict(Tags)))
 
     def untag_resources(self, *, ResourceARNList: Sequence[str], TagKeys: Sequence[str]) -> dict[str, Any]:
-        """Remove tags. The answer names the resources for which that failed."""
-        return _each(ResourceARNList, lambda arn: untag(self.region, arn, TagKeys))
+        """Remove tags. The response lists the resources for which that failed."""
+        return _apply_to_each(ResourceARNList, lambda arn: untag_arn(self.region, arn, TagKeys))
 
 
-def _each(arns: Sequence[str], change: Callable[[str], None]) -> dict[str, Any]:
+def _apply_to_each(arns: Sequence[str], change: Callable[[str], None]) -> dict[str, Any]:
     failed = {}
     for arn in arns:
         try:
@@ -208,27 +215,27 @@ def _each(arns: Sequence[str], change: Callable[[str], None]) -> dict[str, Any]:
     return {"FailedResourcesMap": failed}
 
 
-def _is_of_type(arn: str, types: Sequence[str]) -> bool:
-    """Whether an ARN is of a type such as `rds` or `rds:cluster`."""
-    found = parse_arn(arn)
-    return found is not None and (found.service in types or f"{found.service}:{found.kind}" in types)
+def _has_resource_type(arn: str, types: Sequence[str]) -> bool:
+    """Return whether an ARN has one of the types, such as `rds` or `rds:cluster`."""
+    parsed = parse_arn(arn)
+    return parsed is not None and (parsed.service in types or f"{parsed.service}:{parsed.kind}" in types)
 
 
-def _passes(tags: Tags, asked: Mapping[str, Any]) -> bool:
-    """Whether the tags have the requested key, with one of the requested values if there are any."""
-    key, values = asked.get("Key"), asked.get("Values") or ()
+def _matches_tag_filter(tags: Tags, tag_filter: Mapping[str, Any]) -> bool:
+    """Return whether `tags` has the filter's key, with one of its values if it lists any."""
+    key, values = tag_filter.get("Key"), tag_filter.get("Values") or ()
     return key in tags and (not values or tags[key] in values)
 
 
-def _with_tags(found: list[tuple[str, Tags]], most: int | None) -> list[tuple[str, Tags]]:
-    """The first resources, with at most `most` tags in all; a resource without tags counts as one."""
+def _limit_by_tag_count(resources: list[tuple[str, Tags]], max_tags: int | None) -> list[tuple[str, Tags]]:
+    """Return the first resources that have at most `max_tags` tags in total. An untagged resource counts as one."""
     total = 0
-    for number, (_, tags) in enumerate(found):
+    for number, (_, tags) in enumerate(resources):
         total += max(1, len(tags))
-        if most is not None and total > most:
-            return found[:number]
-    return found
+        if max_tags is not None and total > max_tags:
+            return resources[:number]
+    return resources
 
 
-def _invalid(message: str) -> AwsError:
+def _invalid_parameter_error(message: str) -> AwsError:
     return aws_error("InvalidParameterException", message, SERVICE)

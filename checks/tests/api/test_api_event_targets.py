@@ -10,7 +10,7 @@ import pytest
 from botocore.exceptions import ClientError
 
 from aurora_lab.emulator.controlplane.api.server import HttpServer
-from aurora_lab.emulator.controlplane.notifications import text_for
+from aurora_lab.emulator.controlplane.notifications.eventbridge import render_target_input
 from support.stub_region import boto, serving
 
 EVENT = {
@@ -54,13 +54,13 @@ def server() -> Iterator[HttpServer]:
 )
 def test_a_template_is_filled(template: str, text: str) -> None:
     target = {"InputTransformer": {"InputPathsMap": PATHS, "InputTemplate": template}}
-    assert text_for(target, EVENT, RULE) == text
+    assert render_target_input(target, EVENT, RULE) == text
 
 
 def test_a_part_or_a_text_instead_of_the_event() -> None:
-    assert json.loads(text_for({}, EVENT, RULE)) == EVENT
-    assert json.loads(text_for({"InputPath": "$.detail"}, EVENT, RULE)) == EVENT["detail"]
-    assert text_for({"Input": '{"a": 1}'}, EVENT, RULE) == '{"a": 1}'
+    assert json.loads(render_target_input({}, EVENT, RULE)) == EVENT
+    assert json.loads(render_target_input({"InputPath": "$.detail"}, EVENT, RULE)) == EVENT["detail"]
+    assert render_target_input({"Input": '{"a": 1}'}, EVENT, RULE) == '{"a": 1}'
 
 
 def test_events_of_ones_own_get_there_too(server: HttpServer) -> None:

@@ -18,7 +18,7 @@ from botocore.exceptions import ClientError, ReadTimeoutError
 
 from aurora_lab.emulator.controlplane.api.server import HttpServer
 from aurora_lab.emulator.controlplane.moto import mount as moto_mount
-from aurora_lab.emulator.controlplane.moto.mount import make_app
+from aurora_lab.emulator.controlplane.moto.mount import create_wsgi_app
 from support.stub_region import boto, call, serving
 
 
@@ -314,7 +314,7 @@ def test_what_moto_lacks_is_an_aws_error(server: HttpServer) -> None:
 
 def test_a_request_that_is_no_operation_is_no_failure_of_the_region() -> None:
     """Signed as S3's oldest clients did, and for no bucket: some versions of moto list the buckets then."""
-    app = make_app({}, moto_mount.MotoMount())
+    app = create_wsgi_app({}, moto_mount.MotoMount())
     status, _, body = call(app, "Action=DescribeDBClusters", Authorization="AWS key:signature")
     if status == 200:
         assert b"<ListAllMyBucketsResult" in body
@@ -340,19 +340,19 @@ def test_a_page_never_reaches_a_client(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     mount = moto_mount.MotoMount()
-    app = make_app({}, mount)
+    app = create_wsgi_app({}, mount)
     signed = {
         "Authorization": "AWS4-HMAC-SHA256 Credential=a/b/us-west-2/kms/aws4_request, SignedHeaders=h, Signature=0"
     }
     json_headers = {"Content_Type": "application/x-amz-json-1.1", "X_Amz_Target": "TrentService.X"}
-    monkeypatch.setattr(mount, "_app", lambda _service: _answering("404 NOT FOUND", b"<html>"))
+    monkeypatch.setattr(mount, "_load_app", lambda _service: _answering("404 NOT FOUND", b"<html>"))
     status, _, body = call(app, "{}", **signed, **json_headers)
     assert (status, json.loads(body)["__type"]) == (400, "UnknownOperationException")
 
     def broken(_environ: object, _start: Any) -> list[bytes]:
         raise KeyError("a mistake of moto's")
 
-    monkeypatch.setattr(mount, "_app", lambda _service: broken)
+    monkeypatch.setattr(mount, "_load_app", lambda _service: broken)
     with caplog.at_level(logging.ERROR):
         status, _, body = call(app, "{}", **signed, **json_headers)
     assert (status, json.loads(body)["__type"]) == (500, "InternalFailure")

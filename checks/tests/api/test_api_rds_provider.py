@@ -4,19 +4,19 @@ from __future__ import annotations
 
 import pytest
 
-from aurora_lab.emulator.controlplane.parts import PARTS
-from aurora_lab.emulator.controlplane.rds.provider import rds_provider
-from aurora_lab.emulator.controlplane.state.part import Actions, Part
+from aurora_lab.emulator.controlplane.components import COMPONENTS
+from aurora_lab.emulator.controlplane.rds.provider import build_rds_provider
+from aurora_lab.emulator.controlplane.state.component import Actions, Component
 
 
 class SecondActions(Actions):
     def describe_db_clusters(self) -> None: ...
 
 
-class Second(Part):
-    actions = (f"{__name__}:SecondActions",)
+class Second(Component):
+    action_classes = (f"{__name__}:SecondActions",)
 
 
 def test_an_operation_is_of_one_class() -> None:
     with pytest.raises(TypeError, match="describe_db_clusters"):
-        rds_provider((*PARTS, Second))
+        build_rds_provider((*COMPONENTS, Second))

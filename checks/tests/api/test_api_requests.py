@@ -14,7 +14,7 @@ from aurora_lab.emulator.controlplane.api.codec.select import select_codec
 from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpRequest
 from aurora_lab.emulator.controlplane.api.dispatch import find_provider_mismatches
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
-from aurora_lab.emulator.controlplane.moto.mount import make_app
+from aurora_lab.emulator.controlplane.moto.mount import create_wsgi_app
 from support.fuzzing import authorization
 from support.stub_region import StubProvider, call, error_of, rds
 
@@ -60,7 +60,7 @@ class Scaling:
 
 @pytest.fixture
 def app() -> ApiApplication:
-    return make_app({"rds": Rds(), "application-autoscaling": Scaling(), "dsql": StubProvider("dsql")})
+    return create_wsgi_app({"rds": Rds(), "application-autoscaling": Scaling(), "dsql": StubProvider("dsql")})
 
 
 CREATE = "DBClusterIdentifier=c&Engine=aurora-postgresql"
@@ -254,7 +254,7 @@ def test_the_lab_has_its_own_paths() -> None:
         start("200 OK", [])
         return [environ["PATH_INFO"].encode()]
 
-    app = make_app({}, lab=lab)
+    app = create_wsgi_app({}, lab=lab)
     assert call(app, path="/_lab/status", Authorization="")[2] == b"/_lab/status"
     assert call(app, path="/_laboratory", Authorization="")[0] == 403
 

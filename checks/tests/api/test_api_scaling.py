@@ -251,5 +251,5 @@ def test_whatever_fits_the_model_gets_an_answer(client: Any, region: Desk) -> No
             answers.add("done")
         except ClientError as error:
             answers.add(error.response["Error"]["Code"])
-        region.reader_scaling.look()
+        region.reader_scaling.reconcile()
     assert "InternalFailure" not in answers and {"done", "ValidationException"} <= answers, answers

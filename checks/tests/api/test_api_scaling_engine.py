@@ -10,11 +10,11 @@ from typing import Any
 import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.autoscaling.keeper import (
+from aurora_lab.emulator.controlplane.autoscaling.activities import scale_out_cooldowns
+from aurora_lab.emulator.controlplane.autoscaling.alarms import (
     cloudwatch_alarms,
-    cooldowns,
-    reading,
-    take_points,
+    collect_datapoints,
+    policy_reading,
 )
 from aurora_lab.emulator.controlplane.moto.mount import MotoMount
 from support.scaling_desk import Desk, desk, target, tracking
@@ -90,11 +90,11 @@ def test_a_reader_that_has_not_reported_yet_is_not_counted_as_load(region: Desk)
     # The third is there, and the next minute is that of the two: 3 × 6 ÷ 4 readers would be too many.
     at = datetime.now(UTC)
     for _ in range(2):
-        region.metrics.note(
+        region.metrics.record(
             "DatabaseConnections", 6.0, "Count", {"DBClusterIdentifier": "shop", "Role": "READER"}, at=at
         )
-    region.reader_scaling.look()
-    region.reader_scaling.look()
+    region.reader_scaling.reconcile()
+    region.reader_scaling.reconcile()
     assert len(region.readers("shop")) == 3
     region.minutes("shop", 12, 3)
     assert len(region.readers("shop")) == 3
@@ -107,11 +107,11 @@ def test_without_a_reader_nothing_happens(region: Desk) -> None:
     register(region)
     put(region)
     later = datetime.now(UTC) + timedelta(hours=1)
-    region.metrics.note(
+    region.metrics.record(
         "DatabaseConnections", 900, "Count", {"DBClusterIdentifier": "shop", "Role": "WRITER"}, at=later
     )
     for _ in range(20):
-        region.reader_scaling.look()
+        region.reader_scaling.reconcile()
     assert region.readers("shop") == [] and activities(region, IncludeNotScaledActivities=True) == []
     assert {alarm.state for alarm in cloudwatch_alarms(region)} == {"INSUFFICIENT_DATA"}  # type: ignore[arg-type]
 
@@ -124,12 +124,12 @@ def test_minutes_without_a_report_end_in_insufficient_data(region: Desk) -> None
     (policy,) = region.store.all("ScalingPolicy")
     states = []
     now = datetime.fromisoformat(policy["_lab"]["seen"]) + timedelta(minutes=3)
-    assert not take_points(region, policy, now), "a minute may be late"  # type: ignore[arg-type]
+    assert not collect_datapoints(region, policy, now), "a minute may be late"  # type: ignore[arg-type]
     for _ in range(5):
         now += timedelta(minutes=1)
-        assert take_points(region, policy, now)  # type: ignore[arg-type]
+        assert collect_datapoints(region, policy, now)  # type: ignore[arg-type]
         states.append(policy["_lab"]["alarms"]["High"]["state"])
-        assert reading(policy).metric is None
+        assert policy_reading(policy).metric is None
     assert states == ["ALARM"] * 4 + ["INSUFFICIENT_DATA"]
 
 
@@ -160,7 +160,7 @@ def test_cooldowns_run_on_the_lab_clock(region: Desk) -> None:
         """As if what was done last had been done so much earlier."""
         stored = region.store.get("ScalableTarget", "cluster:shop")
         assert stored is not None
-        stored["_lab"]["past"][key] -= region.clock.real(lab_seconds)
+        stored["_lab"]["past"][key] -= region.clock.to_real_seconds(lab_seconds)
         region.store.put("ScalableTarget", "cluster:shop", stored)
 
     region.cluster("shop", readers=1)
@@ -196,12 +196,12 @@ def test_which_cooldown_a_scale_out_met_is_known_afterwards(region: Desk) -> Non
     region.minutes("shop", total=25, count=3)
     put(region, **at_once(36_000))
     (made,) = activities(region)
-    assert cooldowns(region, "cluster:shop") == {made["ActivityId"]: 60}
+    assert scale_out_cooldowns(region, "cluster:shop") == {made["ActivityId"]: 60}
     region.minutes("shop", total=45, count=3)
-    assert cooldowns(region, "cluster:shop")[activities(region)[0]["ActivityId"]] == 36_000
+    assert scale_out_cooldowns(region, "cluster:shop")[activities(region)[0]["ActivityId"]] == 36_000
     region.minutes("shop", total=0, count=15)
     assert len(activities(region)) == 3
-    assert len(cooldowns(region, "cluster:shop")) == 2, "a scale-in met none"
+    assert len(scale_out_cooldowns(region, "cluster:shop")) == 2, "a scale-in met none"
 
 
 def test_bounds_bring_the_fleet_into_range_where_the_cluster_is_active(region: Desk) -> None:
@@ -248,7 +248,7 @@ def test_a_refusal_is_a_failed_activity(region: Desk) -> None:
     region.cluster("shop", readers=1)
     register(region)
     put(region)
-    region.reader_scaling.instances.refuse = aws_error("InstanceQuotaExceededFault", "Quota exceeded.")  # type: ignore[attr-defined]
+    region.reader_scaling.instance_actions.refuse = aws_error("InstanceQuotaExceededFault", "Quota exceeded.")  # type: ignore[attr-defined]
     region.minutes("shop", total=30, count=3)
     (failed,) = activities(region)
     assert (failed["StatusCode"], failed["StatusMessage"]) == (
@@ -264,15 +264,15 @@ def test_a_killed_region_goes_on_where_it_was(region: Desk, tmp_path: Path) -> N
     region.minutes("shop", total=30, count=2)
     reopened = Desk(tmp_path / "region.sqlite3")
     about = {"DBClusterIdentifier": "shop", "Role": "READER"}
-    reopened.metrics.note("DatabaseConnections", 30, "Count", about)
-    reopened.reader_scaling.look()
+    reopened.metrics.record("DatabaseConnections", 30, "Count", about)
+    reopened.reader_scaling.reconcile()
     (begun,) = activities(reopened)
     assert begun["StatusCode"] == "Pending" and len(reopened.readers("shop")) == 1
     reopened.store.close()
     again = Desk(tmp_path / "region.sqlite3")
-    again.reader_scaling.look()
+    again.reader_scaling.reconcile()
     assert activities(again)[0]["StatusCode"] == "InProgress" and len(again.readers("shop")) == 3
-    again.reader_scaling.look()
+    again.reader_scaling.reconcile()
     assert activities(again)[0]["StatusCode"] == "Successful"
     again.store.close()
 
@@ -282,7 +282,7 @@ def test_a_deleted_cluster_takes_its_target_along(region: Desk) -> None:
     register(region)
     put(region)
     region.store.delete("DBCluster", "shop")
-    region.reader_scaling.look()
+    region.reader_scaling.reconcile()
     assert region.store.all("ScalableTarget") == [] and region.store.all("ScalingPolicy") == []
 
 

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from aurora_lab.emulator.controlplane.api.server import HttpServer, start_http_server
-from aurora_lab.emulator.controlplane.moto.mount import make_app
+from aurora_lab.emulator.controlplane.moto.mount import create_wsgi_app
 from support.answers import Case, complaint, send, split_answer
 from support.fuzzing import http
 from support.running import ran
@@ -83,7 +83,7 @@ def test_a_hundred_clients_at_once(server: HttpServer) -> None:
 
 
 def test_a_port_that_is_taken_is_left_alone(server: HttpServer) -> None:
-    other = start_http_server(make_app({}), "127.0.0.1", server.port)
+    other = start_http_server(create_wsgi_app({}), "127.0.0.1", server.port)
     try:
         assert other.port != server.port
         assert post(other.port, ASK.decode())[0] == 501
@@ -93,12 +93,12 @@ def test_a_port_that_is_taken_is_left_alone(server: HttpServer) -> None:
 
 def test_an_address_that_is_not_ours_is_an_error() -> None:
     with pytest.raises(OSError, match="assign"):
-        start_http_server(make_app({}), "192.0.2.1", 0)
+        start_http_server(create_wsgi_app({}), "192.0.2.1", 0)
 
 
 def test_closing_frees_port_and_threads() -> None:
     before = set(threading.enumerate())
-    server = start_http_server(make_app({"rds": Clusters()}))
+    server = start_http_server(create_wsgi_app({"rds": Clusters()}))
     with socket.create_connection(("127.0.0.1", server.port), timeout=10) as idle:
         assert post(server.port, ASK.decode())[0] == 200
         server.close()
@@ -107,7 +107,7 @@ def test_closing_frees_port_and_threads() -> None:
     assert set(threading.enumerate()) <= before
     with pytest.raises(ConnectionRefusedError):
         socket.create_connection(("127.0.0.1", server.port), timeout=5)
-    again = start_http_server(make_app({"rds": Clusters()}), port=server.port)
+    again = start_http_server(create_wsgi_app({"rds": Clusters()}), port=server.port)
     assert again.port == server.port
     again.close()
 

@@ -17,8 +17,8 @@ from aurora_lab import cli
 from aurora_lab.cli.main import COMMANDS, main
 from aurora_lab.cli.region import connect
 from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.controlplane.release import code
-from aurora_lab.emulator.controlplane.state.clock import timestamp
+from aurora_lab.emulator.controlplane.release import region_code_digest
+from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from support.running import ran
 from support.stand_in_region import DOMAIN, Run, StandIn, cluster, instance
 
@@ -108,7 +108,7 @@ def test_start_of_a_running_region_changes_its_scale_only_when_asked(run: Run, r
 
 
 def test_a_region_of_a_later_release_stays_and_how_to_end_it_is_said(run: Run, region: StandIn) -> None:
-    region.releases = [code(), "ffffffffff"]
+    region.releases = [region_code_digest(), "ffffffffff"]
     result = run("start")
     assert result.exit_code == 0
     assert "came after this one" in result.stderr
@@ -125,7 +125,7 @@ def test_the_lag_of_the_readers_is_shown_and_set(run: Run, region: StandIn) -> N
 
 def test_events_are_those_of_the_last_hour(run: Run, region: StandIn) -> None:
     def event(minutes: int, message: str) -> dict[str, str]:
-        at = timestamp(datetime.now(UTC) - timedelta(minutes=minutes))
+        at = iso_timestamp(datetime.now(UTC) - timedelta(minutes=minutes))
         return {"at": at, "SourceType": "db-cluster", "SourceIdentifier": "shop", "Message": message}
 
     region.events = [event(90, "long ago"), event(5, "DB cluster created")]

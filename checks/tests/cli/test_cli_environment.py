@@ -61,7 +61,7 @@ def test_the_environment_leads_to_the_region_and_only_there() -> None:
     assert (after["PGHOSTADDR"], after["PGPORT"]) == ("127.0.0.1", "5499")
     assert after["LANG"] == "C"
     assert not {"AWS_PROFILE", "AWS_ENDPOINT_URL_RDS", "PGSERVICE", "PGSSLSNI"} & set(after)
-    assert after["PATH"].split(os.pathsep) == [str(HOME.programs), *program_folders(TOOLS), "/usr/bin"]
+    assert after["PATH"].split(os.pathsep) == [str(HOME.programs_folder), *program_folders(TOOLS), "/usr/bin"]
 
 
 @given(environments, paths)
@@ -171,5 +171,5 @@ def test_a_program_gets_the_users_python(variables: dict[str, str], path: list[s
         .values["PATH"]
         .split(os.pathsep)
     )
-    assert folders[:2] == [str(HOME.programs), first.replace("LAB", lab)]
+    assert folders[:2] == [str(HOME.programs_folder), first.replace("LAB", lab)]
     assert str(TOOLS) in folders

@@ -243,6 +243,6 @@ def test_a_terminals_shell_keeps_ones_own_settings_and_ends_in_the_region(
     show = 'echo "$OWN_SETTING $AWS_ENDPOINT_URL <$AWS_PROFILE>"; command -v aws; command -v psql; exit\n'
     done = ran(jupyter.command(tmp_path, environ), env=environ, input=show, cwd=tmp_path, timeout=SECONDS)
     assert f"kept {region.url} <>" in done.stdout, done.stderr
-    assert f"{home.programs}/aws" in done.stdout, "which runs the shell's own"
+    assert f"{home.programs_folder}/aws" in done.stdout, "which runs the shell's own"
     assert "/psql" in done.stdout
     assert jupyter.GRADED in done.stdout.splitlines()

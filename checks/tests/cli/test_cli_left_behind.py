@@ -15,7 +15,7 @@ import psutil
 import pytest
 
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.home import MEMORY, Home
+from aurora_lab.emulator.controlplane.home import SHARED_MEMORY_DIR, Home
 from aurora_lab.emulator.runtime.processes import is_alive, process_tree
 from support import further
 from support.server_place import server_place
@@ -124,10 +124,10 @@ class Machine:
 
     def left(self) -> list[str]:
         """Programs, folders and mounts of all commands so far, but for the learner's own region."""
-        own = {str(self.temporary), *self._named(MEMORY)}
+        own = {str(self.temporary), *self._named(SHARED_MEMORY_DIR)}
         region = self.home.info()
         kept = [] if region is None else [each.pid for each in process_tree(psutil.Process(region.pid))]
-        found = [str(path) for path in self.temporary.glob("aurora-lab-*")] + self._named(MEMORY)
+        found = [str(path) for path in self.temporary.glob("aurora-lab-*")] + self._named(SHARED_MEMORY_DIR)
         found += [
             line
             for line in Path("/proc/self/mountinfo").read_text().splitlines()

@@ -44,7 +44,7 @@ def test_a_lab_shell_has_the_learners_aws_but_no_other_program_of_its_folder(tmp
     home, before = Home(tmp_path / "home"), {"PATH": str(own.parent)}
     home.folder.mkdir()
     configure_shell_clients(home, INFO, before)
-    assert home.programs.stat().st_mode & 0o777 == 0o700, "other users' shells pass it by"
+    assert home.programs_folder.stat().st_mode & 0o777 == 0o700, "other users' shells pass it by"
     shell = activation_change(home, INFO, None, before).apply(before)
     ask = ["/bin/sh", "-c", "command -v python; aws rds 'two words'"]
     python, said = ran(ask, env=shell).stdout.splitlines()
@@ -54,7 +54,7 @@ def test_a_lab_shell_has_the_learners_aws_but_no_other_program_of_its_folder(tmp
     own.unlink()
     assert ran(["aws", "--version"], env=shell).stdout.startswith("aws-cli/1."), "the lab's own stands in"
     configure_shell_clients(home, INFO, shell)
-    assert not (home.programs / "aws").exists()
+    assert not (home.programs_folder / "aws").exists()
 
 
 def test_a_program_is_asked_for_its_version_only_once(tmp_path: Path) -> None:

@@ -62,7 +62,7 @@ def test_a_metric_of_rds_rings_and_adds_a_reader(served: Served) -> None:
     alarm = {**ALARM, "Namespace": "AWS/RDS", "MetricName": "DatabaseConnections", "AlarmActions": [topic]}
     dimensions = [{"Name": key, "Value": value} for key, value in about.items()]
     served.boto("cloudwatch").put_metric_alarm(**alarm, Dimensions=dimensions)
-    region.metrics.note("DatabaseConnections", 12.0, "Count", about)
+    region.metrics.record("DatabaseConnections", 12.0, "Count", about)
     (told,) = served.heard(queue)
     trigger = json.loads(told["Message"])["Trigger"]
     assert trigger["Dimensions"] == [{"value": "till", "name": "DBInstanceIdentifier"}]

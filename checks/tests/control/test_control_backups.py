@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.emulator.controlplane.clusters.documents import new_retained
-from aurora_lab.emulator.controlplane.clusters.snapshots import SnapshotKeeper
-from aurora_lab.emulator.controlplane.state.clock import timestamp
+from aurora_lab.emulator.controlplane.clusters.backups import build_retained_backup
+from aurora_lab.emulator.controlplane.clusters.snapshot_controller import ClusterSnapshotController
+from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.runtime.ports import find_free_port
 from support.paper import PaperRegion, paper_region
 from support.paper_regions import AWAY, open_away, paper_lab
@@ -34,7 +34,7 @@ def snapshot(region: PaperRegion, cluster: str = "shop", name: str = "monday") -
 def image(region: PaperRegion, name: str) -> Path:
     document = region.store.get("DBClusterSnapshot", name)
     assert document is not None
-    return region.part(SnapshotKeeper).folder(document)
+    return region.component(ClusterSnapshotController).image_folder(document)
 
 
 def test_an_automated_snapshot_is_found_by_its_name_and_type(region: PaperRegion) -> None:
@@ -147,13 +147,13 @@ def test_a_copy_waits_for_the_region_that_it_comes_from(
         with monkeypatch.context() as patch:
             patch.setattr("aurora_lab.emulator.controlplane.clusters.snapshots.copy_image", interrupted)
             home.rds("CopyDBClusterSnapshot", **asked)
-            home.part(SnapshotKeeper).finish()
+            home.component(ClusterSnapshotController).shut_down()
     with paper_region(tmp_path, home.planes) as again:
 
         def status() -> str:
             return str(snapshots(again, DBClusterSnapshotIdentifier="back")[0]["Status"])
 
-        again.part(SnapshotKeeper).look()
+        again.component(ClusterSnapshotController).reconcile()
         assert status() == "copying"
         open_away(again)
         eventually(lambda: status() == "available", "it goes on")
@@ -259,9 +259,9 @@ def test_the_backup_of_a_deleted_cluster_is_deleted(region: PaperRegion, name: s
     cluster = region.store.get("DBCluster", "shop")
     assert cluster is not None
     gone = {**cluster, "DBClusterIdentifier": "gone", "DbClusterResourceId": "cluster-GONE"}
-    retained = new_retained(region, gone)
+    retained = build_retained_backup(region, gone)
     # Else it is so old that the region removes it by itself.
-    retained["RestoreWindow"]["LatestTime"] = timestamp()
+    retained["RestoreWindow"]["LatestTime"] = iso_timestamp()
     region.store.put("DBClusterAutomatedBackup", "cluster-GONE", retained)
     found = region.rds("DescribeDBClusterAutomatedBackups")["DBClusterAutomatedBackups"]
     named = {item["DBClusterIdentifier"]: item[name] for item in found}

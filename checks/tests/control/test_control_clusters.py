@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
-from aurora_lab.emulator.controlplane.clusters import worker
+from aurora_lab.emulator.controlplane.clusters import controller
 from aurora_lab.emulator.dataplane.types import InstanceSpec
 from aurora_lab.emulator.runtime.ports import find_free_port
 from support.paper import PaperRegion, paper_region
@@ -38,7 +38,7 @@ def test_a_dead_writer_is_replaced_by_the_reader_of_the_lowest_tier(region: Pape
     plane.there[plane.writer].kill()
     eventually(lambda: region.writer("shop") == "early", "the reader of tier 0 writes")
     region.settled("shop")
-    assert region.described("shop")["Endpoint"] in region.zone.names()
+    assert region.described("shop")["Endpoint"] in region.dns_zone.names()
 
 
 def test_without_a_target_the_lowest_tier_and_then_the_largest_goes_first(region: PaperRegion) -> None:
@@ -82,7 +82,7 @@ def test_a_reader_that_no_longer_follows_its_writer_serves_nobody_until_it_does(
 ) -> None:
     region.cluster("shop", instances=2)
     plane, reader = region.plane_of_cluster("shop"), _reader(region, "shop")
-    serving = region.workers.get(region.described("shop")["DbClusterResourceId"]).serving
+    serving = region.controllers.get_or_start(region.described("shop")["DbClusterResourceId"]).serving_servers
     server, mended = plane.there[reader.lower()], threading.Event()
     start_reader = plane.start_reader
 
@@ -91,7 +91,7 @@ def test_a_reader_that_no_longer_follows_its_writer_serves_nobody_until_it_does(
         return start_reader(*asked)
 
     monkeypatch.setattr(plane, "start_reader", slowly)
-    monkeypatch.setattr(worker, "FOLLOW_SECONDS", 0.0)
+    monkeypatch.setattr(controller, "HEALTH_CHECK_GRACE_SECONDS", 0.0)
     server.stuck = "it receives no log"
     eventually(lambda: reader not in serving(), "it leaves the endpoints")
     mended.set()
@@ -109,7 +109,7 @@ def test_a_reader_that_no_longer_follows_its_writer_serves_nobody_until_it_does(
 def test_a_reader_that_is_far_behind_serves_nobody(region: PaperRegion) -> None:
     region.cluster("shop", instances=2)
     plane, reader = region.plane_of_cluster("shop"), _reader(region, "shop")
-    serving = region.workers.get(region.described("shop")["DbClusterResourceId"]).serving
+    serving = region.controllers.get_or_start(region.described("shop")["DbClusterResourceId"]).serving_servers
     plane.lag_ms = plane.max_replica_lag_ms + 1
     eventually(lambda: reader not in serving(), "it leaves the endpoints")
     plane.lag_ms = 1.0
@@ -247,7 +247,7 @@ def test_another_port_restarts_every_instance_at_once(region: PaperRegion) -> No
     assert all(plane.there[name] is not server for name, server in before.items())
     shown = region.rds("DescribeDBInstances")["DBInstances"]
     assert {item["Endpoint"]["Port"] for item in shown} == {port}
-    assert region.zone.find_record(region.described("shop")["Endpoint"]).port == port
+    assert region.dns_zone.find_record(region.described("shop")["Endpoint"]).port == port
     before = dict(plane.there)
     region.rds("ModifyDBCluster", DBClusterIdentifier="shop", Port=port)
     region.settled("shop")
@@ -267,7 +267,7 @@ def test_a_region_that_was_killed_in_a_failover_goes_on_with_it(tmp_path: Path) 
     with paper_region(tmp_path) as before:
         before.cluster("shop", instances=2)
         # No worker takes another step: the order is written down, and nobody carries it out.
-        before.halt()
+        before.stop_reconciling()
         before.rds("FailoverDBCluster", DBClusterIdentifier="shop")
         assert before.described("shop")["Status"] == "failing-over"
     with paper_region(tmp_path, before.planes) as after:

@@ -7,8 +7,9 @@ from unittest.mock import Mock
 
 import pytest
 
-from aurora_lab.emulator.controlplane.dsql.clusters import DAY_SECONDS, DELETED, DsqlCluster, Recovery
-from aurora_lab.emulator.controlplane.state.clock import timestamp
+from aurora_lab.emulator.controlplane.dsql.documents import DELETED_DSQL_CLUSTER, DsqlCluster
+from aurora_lab.emulator.controlplane.dsql.recovery import DAY_SECONDS, DsqlBackups
+from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from support.served import Served
 
 
@@ -17,18 +18,18 @@ def test_a_deleted_cluster_stays_for_its_recovery_period(
     served: Served, days_ago: float, stays: bool
 ) -> None:
     region = served.region
-    ago = timedelta(seconds=region.clock.real(days_ago * DAY_SECONDS))
+    ago = timedelta(seconds=region.clock.to_real_seconds(days_ago * DAY_SECONDS))
     deleted: DsqlCluster = {
         "identifier": "tickets",
         "arn": "arn:aws:dsql:us-west-2:123456789012:cluster/tickets",
         "status": "DELETED",
-        "deletionTime": timestamp(datetime.now(UTC) - ago),
+        "deletionTime": iso_timestamp(datetime.now(UTC) - ago),
         "recoveryDetails": {"recoveryPeriodInDays": 2},
         "_lab": {"port": 1, "password": "", "client_token": None},
     }
-    region.store.put(DELETED, "tickets", deleted)
+    region.store.put(DELETED_DSQL_CLUSTER, "tickets", deleted)
     backup = region.home.bucket / "dsql-backups" / "dsql-tickets"
     backup.mkdir(parents=True)
-    Recovery(region, Mock()).expire()
+    DsqlBackups(region, Mock()).delete_expired()
     listed = served.boto("dsql").list_clusters(includeDeleted=True)["clusters"]
     assert (bool(listed), backup.exists()) == (stays, stays)

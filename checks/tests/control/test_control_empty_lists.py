@@ -8,7 +8,7 @@ import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.api.models import service_model
-from aurora_lab.emulator.controlplane.interfaces import operations
+from aurora_lab.emulator.controlplane.api_coverage import action_support
 from support.paper import PaperRegion, paper_region
 
 
@@ -20,7 +20,7 @@ def region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[PaperRegion]:
 
 def test_rds_answers_each_list() -> None:
     assert [
-        name for name, is_here in operations("rds").items() if name[:8] == "Describe" and not is_here
+        name for name, is_here in action_support("rds").items() if name[:8] == "Describe" and not is_here
     ] == []
 
 

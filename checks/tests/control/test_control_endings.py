@@ -10,11 +10,11 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.emulator.controlplane import snapshots as snapshot_keeper
+from aurora_lab.emulator.controlplane import snapshot_controller
 from aurora_lab.emulator.controlplane.api.errors import AwsError
-from aurora_lab.emulator.controlplane.clusters import steps
-from aurora_lab.emulator.controlplane.clusters.snapshots import SnapshotKeeper
-from aurora_lab.emulator.controlplane.state.retries import Retries
+from aurora_lab.emulator.controlplane.clusters import steps, upgrade_steps, volume_steps
+from aurora_lab.emulator.controlplane.clusters.snapshot_controller import ClusterSnapshotController
+from aurora_lab.emulator.controlplane.state.retry_limit import RetryLimit
 from aurora_lab.emulator.runtime.base import ToolError
 from support.paper import PaperPlane, PaperRegion, paper_region
 from support.paper_databases import paper_databases
@@ -26,9 +26,10 @@ REFUSED = "initdb failed: it may not be run"
 @pytest.fixture
 def region(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[PaperRegion]:
     """One that is soon out of patience."""
-    monkeypatch.setattr(steps, "PATIENCE_SECONDS", 0.5)
-    monkeypatch.setattr(steps, "PASSWORD_SECONDS", 5.0)
-    monkeypatch.setattr(snapshot_keeper, "PATIENCE_SECONDS", 0.5)
+    monkeypatch.setattr(volume_steps, "VOLUME_RETRY_LIMIT_SECONDS", 0.5)
+    monkeypatch.setattr(steps, "INSTANCE_RETRY_LIMIT_SECONDS", 0.5)
+    monkeypatch.setattr(steps, "PASSWORD_RETRY_LIMIT_SECONDS", 5.0)
+    monkeypatch.setattr(snapshot_controller, "RETRY_LIMIT_SECONDS", 0.5)
     with paper_region(tmp_path) as found:
         yield found
 
@@ -114,7 +115,7 @@ def test_a_cluster_whose_final_snapshot_fails_is_kept(
     region: PaperRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     region.cluster("shop", instances=0)
-    monkeypatch.setattr(region.part(SnapshotKeeper), "_retries", Retries(0.5))
+    monkeypatch.setattr(region.component(ClusterSnapshotController), "_retry_limit", RetryLimit(0.5))
     fail(monkeypatch, "export_image")
     region.rds("DeleteDBCluster", DBClusterIdentifier="shop", FinalDBSnapshotIdentifier="last")
     eventually(lambda: status(region, "shop") == "available", "it stays")
@@ -148,7 +149,7 @@ def test_what_fails_again_and_again_can_be_deleted(
 def test_a_password_that_cannot_be_changed_stays(
     region: PaperRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(steps, "PASSWORD_SECONDS", 0.5)
+    monkeypatch.setattr(steps, "PASSWORD_RETRY_LIMIT_SECONDS", 0.5)
     region.cluster("shop")
     fail(monkeypatch, "set_password")
     asked = {"DBClusterIdentifier": "shop", "ApplyImmediately": True}
@@ -191,8 +192,8 @@ def test_a_full_disk_is_waited_for(region: PaperRegion, monkeypatch: pytest.Monk
 
 def test_what_an_upgrade_has_prepared_is_not_made_again(tmp_path: Path) -> None:
     """The worker may have read its cluster before that was noted, and a second one would sweep the first away."""
-    worker: Any = SimpleNamespace(current=lambda: {"_lab": {"upgrade": {"prepared": str(tmp_path)}}})
-    steps._prepare(worker, "18.6")  # anything but a look at its cluster would fail
+    worker: Any = SimpleNamespace(current_target=lambda: {"_lab": {"upgrade": {"prepared": str(tmp_path)}}})
+    upgrade_steps._prepare_directory(worker, "18.6")  # anything but a look at its cluster would fail
 
 
 class EndlessRestore:

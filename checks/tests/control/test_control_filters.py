@@ -11,7 +11,7 @@ import pytest
 from aurora_lab.emulator.controlplane.api.dispatch import provider_method_name
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.api.models import service_model
-from aurora_lab.emulator.controlplane.interfaces import operations
+from aurora_lab.emulator.controlplane.api_coverage import action_support
 from aurora_lab.emulator.controlplane.rds import provider
 from aurora_lab.emulator.controlplane.rds.provider import RdsProvider
 from support.paper import PaperRegion, paper_region
@@ -37,7 +37,7 @@ VALUES = {"active", "creating", "retained"}
 def documented() -> dict[str, list[str]]:
     """The names of filters by operation; none where AWS has "This parameter isn't currently supported"."""
     model = service_model("rds")
-    shapes: dict[str, Any] = {name: model.operation_model(name).input_shape for name in operations("rds")}
+    shapes: dict[str, Any] = {name: model.operation_model(name).input_shape for name in action_support("rds")}
     return {
         name: [each for each in NAME.findall(shape.members["Filters"].documentation) if each not in VALUES]
         for name, shape in shapes.items()

@@ -19,8 +19,8 @@ def lab(tmp_path: Path) -> Iterator[tuple[PaperRegion, PaperRegion]]:
     """Two Regions, the first with a cluster `shop`; no worker takes another step."""
     with paper_lab(tmp_path) as (home, away):
         home.cluster("shop", instances=0, DatabaseName="orders")
-        home.halt()
-        away.halt()
+        home.stop_reconciling()
+        away.stop_reconciling()
         yield home, away
 
 

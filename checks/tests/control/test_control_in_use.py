@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from moto.ec2.models import ec2_backends
 
-from aurora_lab.emulator.controlplane.security_groups.ec2 import same_names
+from aurora_lab.emulator.controlplane.security_groups.ec2 import patch_default_vpc_ids
 from support.served import Served, served_region
 from support.stub_region import client_error
 from support.waiting import eventually
@@ -19,7 +19,7 @@ LOGIN = {"MasterUsername": "teacher", "MasterUserPassword": "correct-horse-9"}
 @pytest.fixture
 def served(tmp_path: Path) -> Iterator[Served]:
     with served_region(tmp_path) as found:
-        with same_names():
+        with patch_default_vpc_ids():
             ec2_backends[found.region.account][found.region.name].reset()
         yield found
 

@@ -11,7 +11,7 @@ import pytest
 from cryptography import x509
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
-from aurora_lab.emulator.controlplane.clusters.maintenance import is_open
+from aurora_lab.emulator.controlplane.clusters.maintenance import is_maintenance_window_open
 from support.paper import PaperRegion
 from support.paper_databases import paper_databases
 from support.waiting import eventually
@@ -195,11 +195,11 @@ def window(hours: int) -> str:
     ],
 )
 def test_a_window_is_open_from_its_first_minute_to_its_last(moment: str, there: bool) -> None:
-    assert is_open("sun:10:00-sun:10:30", datetime.fromisoformat(moment)) is there
+    assert is_maintenance_window_open("sun:10:00-sun:10:30", datetime.fromisoformat(moment)) is there
 
 
 def test_a_window_may_end_in_the_next_week() -> None:
-    assert is_open("sun:23:30-mon:00:30", datetime(2026, 12, 21, 0, 10, tzinfo=UTC))
+    assert is_maintenance_window_open("sun:23:30-mon:00:30", datetime(2026, 12, 21, 0, 10, tzinfo=UTC))
 
 
 def test_a_new_class_waits_for_the_instances_window(region: PaperRegion) -> None:
@@ -278,7 +278,7 @@ def test_upgrades_wait_for_the_window_and_can_be_put_off(region: PaperRegion) ->
     assert pending("next-maintenance")["OptInStatus"] == "next-maintenance"
     assert region.described("shop")["PendingModifiedValues"] == {"EngineVersion": "17.11"}
     assert "OptInStatus" not in pending("undo-opt-in")
-    region.halt()
+    region.stop_reconciling()
     region.rds("ApplyPendingMaintenanceAction", **arn, ApplyAction="db-upgrade", OptInType="immediate")
     assert region.described("shop")["Status"] == "upgrading"
 

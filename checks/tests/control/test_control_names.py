@@ -63,4 +63,4 @@ def test_whatever_has_a_host_name_is_found_by_it(tmp_path: Path) -> None:
         )
         names = {host for operation in LISTS for host in shown(region.rds(operation))}
         assert len(names) == 8
-        assert set(region.zone.names()) == names
+        assert set(region.dns_zone.names()) == names

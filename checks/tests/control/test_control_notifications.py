@@ -9,8 +9,9 @@ from typing import Any
 import pytest
 from botocore.exceptions import ClientError
 
-from aurora_lab.emulator.controlplane.notifications import CONSOLE, ON_THE_BUS, SOURCES
-from aurora_lab.emulator.controlplane.state.events import DATABASE_EVENTS, EVENTS, MULTI_AZ_EVENTS
+from aurora_lab.emulator.controlplane.notifications.messages import CONSOLE_PAGES, EVENTBRIDGE_TYPES
+from aurora_lab.emulator.controlplane.notifications.subscriptions import KIND_BY_SOURCE_TYPE
+from aurora_lab.emulator.controlplane.state.events import AURORA_EVENTS, MULTI_AZ_EVENTS, RDS_INSTANCE_EVENTS
 from support.served import Served, served_region
 
 
@@ -179,11 +180,13 @@ def test_who_waits_for_a_failover_hears_of_it(served: Served) -> None:
 
 def test_whatever_the_region_tells_has_its_words() -> None:
     sources = {
-        event.source_type for texts in (EVENTS, MULTI_AZ_EVENTS, DATABASE_EVENTS) for event in texts.values()
+        event.source_type
+        for texts in (AURORA_EVENTS, MULTI_AZ_EVENTS, RDS_INSTANCE_EVENTS)
+        for event in texts.values()
     }
-    assert sources <= CONSOLE.keys()
-    assert sources <= ON_THE_BUS.keys()
-    assert sources <= SOURCES.keys()
+    assert sources <= CONSOLE_PAGES.keys()
+    assert sources <= EVENTBRIDGE_TYPES.keys()
+    assert sources <= KIND_BY_SOURCE_TYPE.keys()
 
 
 def test_a_subscription_without_a_topic_says_so(served: Served) -> None:

@@ -10,11 +10,11 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.emulator.controlplane.controllers import quiet
-from aurora_lab.emulator.controlplane.controllers import worker as workers
-from aurora_lab.emulator.controlplane.controllers.meters import Meters
-from aurora_lab.emulator.controlplane.controllers.quiet import Quiet
-from aurora_lab.emulator.controlplane.controllers.worker import Worker
+from aurora_lab.emulator.controlplane.controllers import controller as workers
+from aurora_lab.emulator.controlplane.controllers import idle
+from aurora_lab.emulator.controlplane.controllers.controller import Controller
+from aurora_lab.emulator.controlplane.controllers.idle import IdleDetector
+from aurora_lab.emulator.controlplane.controllers.metrics_collector import MetricsCollector
 from aurora_lab.emulator.dataplane.health_check import WalSample
 from support.paper import PaperPlane, PaperRegion
 from support.paper_databases import paper_databases
@@ -38,30 +38,32 @@ class Watched:
 
 @pytest.fixture
 def watched(region: PaperRegion, monkeypatch: pytest.MonkeyPatch) -> Watched:
-    found, rest = Watched(region), Worker._quiet_rest
+    found, rest = Watched(region), Controller._idle_sleep_seconds
 
-    def counted(worker: Worker[Any], charge: Any) -> float:
+    def counted(worker: Controller[Any], charge: Any) -> float:
         seconds = rest(worker, charge)
         found.passes += 1
         found.rests += bool(seconds)
         return seconds
 
-    monkeypatch.setattr(Worker, "_quiet_rest", counted)
+    monkeypatch.setattr(Controller, "_idle_sleep_seconds", counted)
     monkeypatch.setattr(PaperPlane, "last_wal_sample", lambda _plane: STILL)
-    monkeypatch.setattr(Meters, "due", lambda _meters: True)
-    monkeypatch.setattr(Meters, "until_due", lambda _meters: HOUR)
-    monkeypatch.setattr(quiet, "STILL_SECONDS", 0.0)
-    monkeypatch.setattr("aurora_lab.emulator.controlplane.clusters.worker.COUNT_SECONDS", 0.0)
-    monkeypatch.setattr(workers, "LONGEST_QUIET", HOUR)
-    monkeypatch.setattr(workers, "MEASURE_SECONDS", 0.01)
+    monkeypatch.setattr(MetricsCollector, "is_sample_due", lambda _meters: True)
+    monkeypatch.setattr(MetricsCollector, "seconds_until_sample", lambda _meters: HOUR)
+    monkeypatch.setattr(idle, "IDLE_AFTER_SECONDS", 0.0)
+    monkeypatch.setattr(
+        "aurora_lab.emulator.controlplane.clusters.volume_maintenance.SIZE_INTERVAL_SECONDS", 0.0
+    )
+    monkeypatch.setattr(workers, "MAX_IDLE_SLEEP_SECONDS", HOUR)
+    monkeypatch.setattr(workers, "MEASURE_INTERVAL_SECONDS", 0.01)
     return found
 
 
 @pytest.mark.parametrize(
     "comes",
     [
-        lambda region: region.sleepers.ready("shop-1"),
-        lambda region: region.workers.stir(),
+        lambda region: region.paused_instances.request_connection("shop-1"),
+        lambda region: region.controllers.mark_all_active(),
         lambda region: region.rds("ModifyDBCluster", DBClusterIdentifier="shop", DeletionProtection=True),
     ],
     ids=["a client", "the lab's interface", "a request"],
@@ -72,7 +74,7 @@ def test_a_quiet_cluster_is_measured_when_somebody_comes(
     watched.region.cluster("shop")
     for _ in range(3):
         before = watched.rests
-        watched.region.workers.wake()
+        watched.region.controllers.wake_all()
         eventually(lambda: watched.rests > before, "it is quiet")  # noqa: B023
         before = watched.passes
         comes(watched.region)
@@ -88,7 +90,7 @@ def test_an_rds_instance_is_left_alone_too(watched: Watched, tmp_path: Path) -> 
         plane.lag_ms = 0.0
         eventually(lambda: watched.rests, "it is quiet")
         before = watched.passes
-        region.sleepers.ready("pg")
+        region.paused_instances.request_connection("pg")
         eventually(lambda: watched.passes > before, "it is measured")
 
 
@@ -104,13 +106,13 @@ def test_a_cluster_in_use_is_never_quiet(
 
 
 def test_clients_have_to_be_counted_after_the_last_write(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(quiet, "STILL_SECONDS", 0.0)
-    found = Quiet()
+    monkeypatch.setattr(idle, "IDLE_AFTER_SECONDS", 0.0)
+    found = IdleDetector()
     for pulse in (STILL, replace(STILL, lsn=2000)):
-        found.measured(monotonic(), pulse, calm=True, counted=True)
-        found.measured(monotonic(), pulse, calm=True, counted=False)
-        assert not found.reached()
-        while monotonic() <= found.since:  # a clock that ticks slowly
+        found.record_measurement(monotonic(), pulse, all_idle=True, clients_counted=True)
+        found.record_measurement(monotonic(), pulse, all_idle=True, clients_counted=False)
+        assert not found.is_idle()
+        while monotonic() <= found.last_active:  # a clock that ticks slowly
             pass
-        found.measured(monotonic(), pulse, calm=True, counted=True)
-        assert found.reached()
+        found.record_measurement(monotonic(), pulse, all_idle=True, clients_counted=True)
+        assert found.is_idle()

@@ -260,7 +260,7 @@ def test_to_io_optimized_only_once_in_thirty_days(region: PaperRegion) -> None:
     # Thirty days of the lab clock.
     waits = datetime.fromisoformat(moment) - datetime.now().astimezone()
     assert timedelta(days=30) / region.clock.scale - waits < timedelta(minutes=1)
-    region.update(
+    region.update_document(
         "DBCluster", "shop", lambda item: item.update(IOOptimizedNextAllowedModificationTime=region.now())
     )
     assert switch("aurora-iopt1")["StorageType"] == "aurora-iopt1"

@@ -8,11 +8,12 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from aurora_lab.emulator.controlplane.clusters import steps, worker
-from aurora_lab.emulator.controlplane.clusters.maintenance import is_open
-from aurora_lab.emulator.controlplane.clusters.worker import ClusterWorker
-from aurora_lab.emulator.controlplane.controllers import worker as workers
-from aurora_lab.emulator.controlplane.controllers.worker import Background, until_open
+from aurora_lab.emulator.controlplane.clusters import steps, volume_maintenance
+from aurora_lab.emulator.controlplane.clusters.controller import ClusterController
+from aurora_lab.emulator.controlplane.clusters.maintenance import is_maintenance_window_open
+from aurora_lab.emulator.controlplane.controllers import controller as workers
+from aurora_lab.emulator.controlplane.controllers.background import BackgroundSteps
+from aurora_lab.emulator.controlplane.controllers.scheduling import seconds_until_window
 from aurora_lab.emulator.dataplane.health_check import WalSample
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from aurora_lab.emulator.runtime.timeouts import wait_until
@@ -50,14 +51,14 @@ class Looks:
 
 @pytest.fixture
 def looks(region: PaperRegion, monkeypatch: pytest.MonkeyPatch) -> Looks:
-    found, measure = Looks(region), ClusterWorker.measure_when_due
+    found, measure = Looks(region), ClusterController.measure_if_due
 
-    def counted(worker: ClusterWorker) -> None:
+    def counted(worker: ClusterController) -> None:
         found.count[worker.resource_id] += 1
         measure(worker)
 
-    monkeypatch.setattr(workers, "MEASURE_SECONDS", 0.02)
-    monkeypatch.setattr(ClusterWorker, "measure_when_due", counted)
+    monkeypatch.setattr(workers, "MEASURE_INTERVAL_SECONDS", 0.02)
+    monkeypatch.setattr(ClusterController, "measure_if_due", counted)
     region.cluster("pulse")
     return found
 
@@ -85,19 +86,19 @@ def test_nobody_looks_at_clusters_without_a_running_server(
 def test_a_step_that_outlasts_its_look_does_not_bring_the_next(
     region: PaperRegion, looks: Looks, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    pauses, pause, start = Counter[Background](), ClusterWorker._pause, Background.start
+    pauses, pause, start = Counter[BackgroundSteps](), ClusterController._prepare_sleep, BackgroundSteps.start
 
-    def counted(each: ClusterWorker) -> float | None:
+    def counted(each: ClusterController) -> float | None:
         seconds = pause(each)
         pauses[each.background] += 1
         return seconds
 
-    def outlasting(steps: Background, key: str, _step: object) -> bool:
+    def outlasting(steps: BackgroundSteps, key: str, _step: object) -> bool:
         before = pauses[steps]
         return start(steps, key, lambda: wait_until(lambda: pauses[steps] > before, 1.0, 0.001))
 
-    monkeypatch.setattr(ClusterWorker, "_pause", counted)
-    monkeypatch.setattr(Background, "start", outlasting)
+    monkeypatch.setattr(ClusterController, "_prepare_sleep", counted)
+    monkeypatch.setattr(BackgroundSteps, "start", outlasting)
     empty(region, "idle")
     looks.end()
     assert looks.besides() == {}
@@ -109,7 +110,7 @@ def test_a_change_wakes_the_worker_of_its_cluster_alone(region: PaperRegion, loo
     looks.end()
     before = Counter(looks.count)
     # Without a word to the worker: the document is enough.
-    region.update("DBCluster", "shop", lambda cluster: cluster.update(CopyTagsToSnapshot=True))
+    region.update_document("DBCluster", "shop", lambda cluster: cluster.update(CopyTagsToSnapshot=True))
     shop, bakery = (region.described(name)["DbClusterResourceId"] for name in ("shop", "bakery"))
     eventually(lambda: looks.count[shop] > before[shop], "its worker looks")
     looks.end()
@@ -124,7 +125,7 @@ def test_a_stopped_cluster_starts_by_itself_though_nobody_looks_at_it(
     # Its seven days are over in a moment.
     region.clock.scale = 1000.0
     soon = region.now()
-    region.update("DBCluster", "shop", lambda cluster: cluster.update(AutomaticRestartTime=soon))
+    region.update_document("DBCluster", "shop", lambda cluster: cluster.update(AutomaticRestartTime=soon))
     region.settled("shop")
 
 
@@ -133,8 +134,8 @@ def test_a_volume_is_left_alone_until_its_writer_says_something_new(
 ) -> None:
     written, tended = [1000], Counter[str]()
     followers = ", ".join(f"{node} streaming 0/3E8" for node in NODE_NAMES)
-    monkeypatch.setattr(worker, "COUNT_SECONDS", 0.0)
-    monkeypatch.setattr(worker, "AGAIN_SECONDS", 3600.0)
+    monkeypatch.setattr(volume_maintenance, "SIZE_INTERVAL_SECONDS", 0.0)
+    monkeypatch.setattr(volume_maintenance, "FULL_CHECK_SECONDS", 3600.0)
     monkeypatch.setattr(PaperPlane, "last_wal_sample", lambda _plane: WalSample(written[0], followers, 0.0))
 
     def tend(_seconds: float) -> tuple[str, ...]:
@@ -163,13 +164,13 @@ def test_a_volume_is_left_alone_until_its_writer_says_something_new(
     ],
 )
 def test_what_waits_for_a_window_is_looked_at_when_that_opens(window: str, seconds: float) -> None:
-    assert until_open(window, SUNDAY) == seconds
-    assert is_open(window, SUNDAY + timedelta(seconds=seconds))
-    assert not is_open(window, SUNDAY + timedelta(seconds=seconds - 1))
+    assert seconds_until_window(window, SUNDAY) == seconds
+    assert is_maintenance_window_open(window, SUNDAY + timedelta(seconds=seconds))
+    assert not is_maintenance_window_open(window, SUNDAY + timedelta(seconds=seconds - 1))
 
 
 def test_an_open_window_is_not_waited_for() -> None:
-    assert until_open("sun:09:30-sun:10:00", SUNDAY) <= 1
+    assert seconds_until_window("sun:09:30-sun:10:00", SUNDAY) <= 1
 
 
 def test_a_worker_that_is_woken_in_a_transaction_finds_what_that_writes(region: PaperRegion) -> None:
@@ -184,8 +185,8 @@ def test_a_worker_that_is_woken_in_a_transaction_finds_what_that_writes(region: 
     }
     with region.store.transaction():
         region.store.put("DBCluster", "bakery", new)
-        region.wake("bakery")
-        assert region.workers.find("cluster-NEW") is None
+        region.wake_cluster("bakery")
+        assert region.controllers.find("cluster-NEW") is None
     region.settled("bakery")
 
 
@@ -202,7 +203,7 @@ def test_a_group_that_comes_in_the_middle_of_a_look_is_not_slept_through(
     )
     value = {"ParameterName": "work_mem", "ParameterValue": "8192", "ApplyMethod": "immediate"}
     region.rds("ModifyDBClusterParameterGroup", **group, Parameters=[value])
-    write, statuses = steps._parameters, []
+    write, statuses = steps._sync_parameters, []
 
     def meanwhile(*look: object) -> bool:
         if statuses:
@@ -212,7 +213,7 @@ def test_a_group_that_comes_in_the_middle_of_a_look_is_not_slept_through(
         statuses.append(region.described("shop")["DBClusterMembers"][0]["DBClusterParameterGroupStatus"])
         return done
 
-    monkeypatch.setattr(steps, "_parameters", meanwhile)
+    monkeypatch.setattr(steps, "_sync_parameters", meanwhile)
     region.rds("ModifyDBCluster", DBClusterIdentifier="shop", DeletionProtection=True)
     eventually(lambda: statuses, "the cluster was looked at", 30.0)
     assert statuses == ["pending-reboot"]

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.emulator.controlplane.managed_passwords import NoSecretError, login_in
+from aurora_lab.emulator.controlplane.secrets_manager import SecretNotFoundError, read_secret_credentials
 from support.served import served_region
 
 
@@ -23,10 +23,10 @@ def test_secrets_outlive_the_regions_process(tmp_path: Path) -> None:
         described = secrets.describe_secret(SecretId="shop")
     with served_region(tmp_path) as after:
         for name in ("shop", arn, arn[:-7]):
-            assert login_in(after.region, name) == ("shop", "new")
+            assert read_secret_credentials(after.region, name) == ("shop", "new")
         for name in ("gone", "never"):
-            with pytest.raises(NoSecretError):
-                login_in(after.region, name)
+            with pytest.raises(SecretNotFoundError):
+                read_secret_credentials(after.region, name)
         secrets = after.boto("secretsmanager")
         assert secrets.get_secret_value(SecretId="key")["SecretBinary"] == b"\0\xff"
         earlier = secrets.get_secret_value(SecretId=arn, VersionStage="AWSPREVIOUS")
@@ -36,5 +36,5 @@ def test_secrets_outlive_the_regions_process(tmp_path: Path) -> None:
             name: described[name] for name in same
         }
         secrets.delete_secret(SecretId="shop", ForceDeleteWithoutRecovery=True)
-        with pytest.raises(NoSecretError):
-            login_in(after.region, "shop")
+        with pytest.raises(SecretNotFoundError):
+            read_secret_credentials(after.region, "shop")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.emulator.controlplane.proxies.documents import POOL
+from aurora_lab.emulator.controlplane.proxies.documents import DEFAULT_POOL_CONFIG
 from aurora_lab.emulator.controlplane.resources.documents import PROXY
 from support.paper import paper_region
 
@@ -17,7 +17,7 @@ def proxy(name: str, target: str) -> Any:
         "Endpoint": f"{name}.proxy-x.us-east-1.rds.amazonaws.com",
         "VpcSecurityGroupIds": [],
         "Status": "available",
-        "_lab": {"target": target, "pool": POOL},
+        "_lab": {"target": target, "pool": DEFAULT_POOL_CONFIG},
     }
 
 

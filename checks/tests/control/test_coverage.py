@@ -10,7 +10,8 @@ from click.testing import CliRunner
 
 import aurora_lab
 from aurora_lab.cli.main import main
-from aurora_lab.emulator.controlplane.interfaces import PROVIDERS, operations
+from aurora_lab.emulator.controlplane.api_coverage import action_support
+from aurora_lab.emulator.controlplane.interfaces import PROVIDERS
 from aurora_lab.emulator.runtime import rdsutils
 
 PACKAGE = Path(aurora_lab.__file__).parent
@@ -29,7 +30,9 @@ def test_the_readme_names_what_rds_has_and_the_region_has_not() -> None:
         for name in re.findall(r"`(\w+)`", row)
     ]
     # Lists are there, and empty.
-    here = {name: is_here for name, is_here in operations("rds").items() if not name.startswith("Describe")}
+    here = {
+        name: is_here for name, is_here in action_support("rds").items() if not name.startswith("Describe")
+    }
     named = {name for stem in stems for name in here if name == stem or (stem not in here and stem in name)}
     assert named == {name for name, is_here in here.items() if not is_here}
     assert [stem for stem in stems if not any(stem in name for name in named)] == []
@@ -62,7 +65,7 @@ def test_parameters_that_no_server_obeys_are_named() -> None:
 def test_the_list_has_each_action_that_is_not_here() -> None:
     words = set(re.findall(r"\w+", CliRunner().invoke(main, ["api"]).output))
     for service in PROVIDERS:
-        assert {name for name, is_here in operations(service).items() if not is_here} <= words
+        assert {name for name, is_here in action_support(service).items() if not is_here} <= words
 
 
 def test_an_action_that_is_not_here_is_told_from_one_that_never_was() -> None:

@@ -110,6 +110,6 @@ def test_a_rebooted_writer_is_in_sync_as_soon_as_it_is_available(
     shop(region, **GROUP)
     set_binlog(region, "ROW")
     eventually(lambda: status() == "pending-reboot", "the change waits for a reboot")
-    monkeypatch.setattr(steps, "_parameters", lambda *_: False)  # the step that follows is slow
+    monkeypatch.setattr(steps, "_sync_parameters", lambda *_: False)  # the step that follows is slow
     reboot(region)
     assert status() == "in-sync"

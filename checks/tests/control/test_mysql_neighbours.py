@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.emulator.controlplane.lab_api.faults import FaultError, do_fault
-from aurora_lab.emulator.controlplane.lab_api.status import Measuring, clusters_status
-from aurora_lab.emulator.controlplane.state.events import notify
+from aurora_lab.emulator.controlplane.lab_api.faults import FaultError, apply_fault
+from aurora_lab.emulator.controlplane.lab_api.status import DirectMetrics, summarize_clusters
+from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
 from support.mysql_paper import create, with_writer
 from support.paper import PaperRegion
@@ -126,7 +126,7 @@ def test_audit_iam_and_instance_logs_get_to_cloudwatch(served: Served) -> None:
     audited = f"{int(now.timestamp() * 1e6)},shop-1,app,127.0.0.1,9,3,QUERY,shop,'SELECT 1',0"
     log.write_text(f"{log.read_text()}{denied}\n")
     (log.with_suffix("") / "audit.log.0").write_text(f"{audited}\n")
-    notify(region, "RDS-EVENT-0372", "shop-1")
+    emit_rds_event(region, "RDS-EVENT-0372", "shop-1")
 
     def exported(kind: str) -> list[str]:
         events = served.boto("logs").filter_log_events(logGroupName=f"/aws/rds/cluster/shop/{kind}")["events"]
@@ -146,11 +146,11 @@ def test_audit_iam_and_instance_logs_get_to_cloudwatch(served: Served) -> None:
 
 def test_it_is_in_the_status_without_a_first_database(region: PaperRegion) -> None:
     with_writer(region)
-    [shown] = clusters_status(region, Measuring())
+    [shown] = summarize_clusters(region, DirectMetrics())
     assert (shown["engine_version"], shown["database"]) == (DEFAULT_VERSION, "")
 
 
 def test_there_is_no_storage_node_to_hit(region: PaperRegion) -> None:
     create(region)
     with pytest.raises(FaultError, match="has no storage nodes in the lab"):
-        do_fault(region, {"kind": "storage-node", "name": "a1", "action": "kill"})
+        apply_fault(region, {"kind": "storage-node", "name": "a1", "action": "kill"})

@@ -14,7 +14,7 @@ from aurora_lab.emulator.controlplane.api.dispatch import provider_method_name
 from aurora_lab.emulator.controlplane.api.models import service_model
 from aurora_lab.emulator.controlplane.api.pagination import find_paginator
 from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
-from aurora_lab.emulator.controlplane.interfaces import members
+from aurora_lab.emulator.controlplane.api_coverage import parameter_support
 from aurora_lab.emulator.controlplane.rds.provider import RdsProvider
 
 PACKAGE = Path(aurora_lab.__file__).parent
@@ -69,7 +69,7 @@ def test_an_action_that_takes_whatever_comes_has_a_table() -> None:
 
 def test_every_table_is_read() -> None:
     for table in TABLES.values():
-        shown = members(table.service, table.operation)
-        assert (table.applied, table.recorded) in [(each.done, each.recorded) for each in shown], (
+        shown = parameter_support(table.service, table.operation)
+        assert (table.applied, table.recorded) in [(each.implemented, each.recorded) for each in shown], (
             table.operation
         )

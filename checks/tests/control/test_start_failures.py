@@ -7,7 +7,7 @@ from typing import NoReturn
 
 import pytest
 
-from aurora_lab.emulator.controlplane.clusters import steps
+from aurora_lab.emulator.controlplane.clusters import steps, volume_steps
 from aurora_lab.emulator.runtime.base import ToolError
 from aurora_lab.emulator.runtime.errors import PermanentStartError
 from support.mysql_paper import MYSQL, create
@@ -44,7 +44,8 @@ def test_error_with_a_random_folder_is_not_reported_at_each_retry(
     def fail(*_: object) -> NoReturn:
         raise ToolError(f"/data/template.making-{secrets.token_hex(4)}/data: {CAUSE}")
 
-    monkeypatch.setattr(steps, "PATIENCE_SECONDS", 5.0)
+    monkeypatch.setattr(volume_steps, "VOLUME_RETRY_LIMIT_SECONDS", 5.0)
+    monkeypatch.setattr(steps, "INSTANCE_RETRY_LIMIT_SECONDS", 5.0)
     monkeypatch.setattr(PaperPlane, "create_volume", fail)
     create(region)
     eventually(lambda: region.statuses("shop") == {"failed"}, "it has failed")

@@ -55,7 +55,7 @@ def test_it_can_be_solved(exercise: str, region: LocalRegion) -> None:
     skip_without_mysql(exercise.partition(".")[0])
     found, answers, said = alone(PLACES, exercise, python), solved(exercise), list[str]()
     surroundings = {**os.environ, **region.environment()}
-    surroundings["PATH"] = f"{region.home.programs}{os.pathsep}{surroundings['PATH']}"  # for `mysql`
+    surroundings["PATH"] = f"{region.home.programs_folder}{os.pathsep}{surroundings['PATH']}"  # for `mysql`
     lesson = load_lesson(PLACES.check_file(exercise.partition(".")[0]))
     checkpoint.begin(lesson, Runner(region.home.folder, surroundings, lesson.id, said.append))
     runner = Runner(region.home.folder, surroundings, lesson.id, said.append)

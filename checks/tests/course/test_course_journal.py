@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from aurora_lab.emulator.controlplane.state.region_state import Journal
+from aurora_lab.emulator.controlplane.state.frontend import ConnectionLog
 
 WRITER, READER = "c.cluster-x.us-west-2.rds.amazonaws.com", "c.cluster-ro-x.us-west-2.rds.amazonaws.com"
 
 
 def test_every_connection_is_noted_with_the_name_that_it_asked_for() -> None:
-    journal = Journal()
+    journal = ConnectionLog()
     for name, instance in ((WRITER, "one"), (READER, "two"), (READER.upper(), "two")):
-        journal.note(name, instance)
+        journal.record(name, instance)
     assert [(item["host"], item["instance"]) for item in journal.connections()] == [
         (WRITER, "one"),
         (READER, "two"),
@@ -21,16 +21,19 @@ def test_every_connection_is_noted_with_the_name_that_it_asked_for() -> None:
 
 
 def test_only_the_newest_are_kept() -> None:
-    journal = Journal(kept=2)
+    journal = ConnectionLog(kept=2)
     for number in range(5):
-        journal.note(WRITER, str(number))
+        journal.record(WRITER, str(number))
     assert [item["instance"] for item in journal.connections(WRITER)] == ["3", "4"]
 
 
 def test_the_newest_are_of_names_that_are_still_there() -> None:
-    journal = Journal()
+    journal = ConnectionLog()
     for number in range(3):
-        journal.note("gone", f"old-{number}")
-        journal.note(WRITER, str(number))
-    assert [item["instance"] for item in journal.newest(2, lambda name: name != "gone")] == ["1", "2"]
-    assert [item["instance"] for item in journal.newest(2)] == ["old-2", "2"]
+        journal.record("gone", f"old-{number}")
+        journal.record(WRITER, str(number))
+    assert [item["instance"] for item in journal.recent_connections(2, lambda name: name != "gone")] == [
+        "1",
+        "2",
+    ]
+    assert [item["instance"] for item in journal.recent_connections(2)] == ["old-2", "2"]

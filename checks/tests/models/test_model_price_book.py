@@ -7,7 +7,7 @@ import re
 import pytest
 
 from aurora_lab.course.facts import facts
-from aurora_lab.emulator.controlplane.metadata.engines import instance_class
+from aurora_lab.emulator.controlplane.metadata.instance_classes import vcpus_and_memory
 from aurora_lab.models.billing import READ_DPU, WRITE_DPU
 from aurora_lab.models.price_book import PriceBookError, price_book, read_book, unit_of
 
@@ -36,7 +36,7 @@ def test_each_row_stands_in_the_fact_table(item: str) -> None:
 
 @pytest.mark.parametrize("item", [name for name in price_book().prices if name.startswith("instance.")])
 def test_vcpus_are_those_of_the_region(item: str) -> None:
-    size = instance_class(item.partition(".")[2])
+    size = vcpus_and_memory(item.partition(".")[2])
     assert size is not None
     assert price_book().get(item).vcpu == size[0]
 

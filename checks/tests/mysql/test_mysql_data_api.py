@@ -15,7 +15,7 @@ from botocore.exceptions import ClientError
 from aurora_lab.emulator.client.client import endpoint_socket_addresses
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.data_api.mysql import MySqlSession, MySqlStatement
-from aurora_lab.emulator.controlplane.data_api.session import Login
+from aurora_lab.emulator.controlplane.data_api.session import ConnectionParams
 from support import further
 from support.local_region import MASTER, LocalRegion, local_region, refused
 from support.small_cluster import Ground
@@ -74,7 +74,7 @@ def session(region: LocalRegion, login: dict[str, str], password: str = "") -> M
         endpoint_socket_addresses(region.home)[endpoint],
         password or json.loads(secret)["password"],
     )
-    return MySqlSession(Login(endpoint, *door, MASTER, password, "shop"), 0)
+    return MySqlSession(ConnectionParams(endpoint, *door, MASTER, password, "shop"), 0)
 
 
 @pytest.mark.parametrize(
@@ -90,7 +90,7 @@ def session(region: LocalRegion, login: dict[str, str], password: str = "") -> M
     ],
 )
 def test_names_stand_for_parameters_where_sql_has_no_text(sql: str, text: str) -> None:
-    assert MySqlStatement(sql).bind(named(a={"longValue": 1}))[0] == text
+    assert MySqlStatement(sql).bind_parameters(named(a={"longValue": 1}))[0] == text
 
 
 def test_values_of_all_kinds(ask: Ask) -> None:
@@ -212,11 +212,11 @@ def test_a_write_that_takes_too_long_is_ended(region: LocalRegion, login: dict[s
     ask("create table slow (n int primary key)")
     with closing(session(region, login)) as holder, closing(session(region, login)) as slow:
         holder.begin()
-        holder.run("insert into slow values (1)", ())
-        slow.run("set innodb_lock_wait_timeout = 3600", ())
-        slow.limit = 0.5
+        holder.execute("insert into slow values (1)", ())
+        slow.execute("set innodb_lock_wait_timeout = 3600", ())
+        slow.timeout_seconds = 0.5
         with pytest.raises(AwsError, match="timed out"):
-            slow.run("insert into slow values (1)", ())
+            slow.execute("insert into slow values (1)", ())
         running = "select id from information_schema.processlist where info like 'insert into slow%'"
         eventually(lambda: not rows(ask, running), "the statement has ended")
     assert rows(ask, "table slow") == []

@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 
 from aurora_lab.emulator.controlplane.engines.mysql import AuroraMySql
-from aurora_lab.emulator.controlplane.insights import dimensions
+from aurora_lab.emulator.controlplane.insights.db_load import session_dimensions
 from support import further
 from support.mysql_cluster import MASTER, MySqlCluster
 from support.waiting import eventually
@@ -18,8 +18,8 @@ def test_sessions_and_what_they_wait_for(cluster: MySqlCluster) -> None:
     cluster.ask(cluster.one, "INSERT INTO tea VALUES (1)")
 
     def seen() -> dict[str, str]:
-        rows = cluster.plane.servers.sessions.query(cluster.one.name, AuroraMySql.active_sessions)
-        found = [dimensions(tuple(map(str, row))) for row in rows]
+        rows = cluster.plane.servers.sessions.query(cluster.one.name, AuroraMySql.active_sessions_query)
+        found = [session_dimensions(tuple(map(str, row))) for row in rows]
         assert {item["db.user.name"] for item in found} <= {MASTER.username}
         return {item["db.sql.statement"]: item["db.wait_event.name"] for item in found}
 

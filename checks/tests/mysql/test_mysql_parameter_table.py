@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
+from aurora_lab.emulator.controlplane.parameters.formulas import SAMPLE_HOST
 from aurora_lab.emulator.controlplane.parameters.mysql.effects import server_options
-from aurora_lab.emulator.controlplane.parameters.mysql.table import table
-from aurora_lab.emulator.controlplane.parameters.parameter import ANY_HOST, Parameter
+from aurora_lab.emulator.controlplane.parameters.mysql.table import load_table
+from aurora_lab.emulator.controlplane.parameters.parameter import Parameter
 from support import further
 from support.mysql_cluster import MySqlCluster
 
@@ -22,9 +23,9 @@ def outermost(parameter: Parameter) -> tuple[str, str]:
 
 def changed() -> Iterator[tuple[Parameter, tuple[str, str]]]:
     """The parameters that a server is told, with their outermost values."""
-    for name, parameter in table().parameters.items():
+    for name, parameter in load_table().parameters.items():
         # The case of names is settled with the volume.
-        if parameter.modifiable and name not in (*table().decided, "lower_case_table_names"):
+        if parameter.modifiable and name not in (*load_table().never_applied, "lower_case_table_names"):
             yield parameter, outermost(parameter)
 
 
@@ -33,7 +34,7 @@ def test_a_running_server_takes_the_dynamic_ones(cluster: MySqlCluster) -> None:
     cluster.start()
     for parameter, values in changed():
         for value in values:
-            options = server_options({parameter.name: value}, ANY_HOST)
+            options = server_options({parameter.name: value}, SAMPLE_HOST)
             if parameter.static:
                 continue
             waiting = cluster.plane.apply_parameters(replace(cluster.one, parameters=options))
@@ -44,7 +45,9 @@ def test_a_running_server_takes_the_dynamic_ones(cluster: MySqlCluster) -> None:
 def test_a_server_starts_with_all_of_them(cluster: MySqlCluster) -> None:
     cluster.start()
     for end in (0, 1):
-        options = server_options({parameter.name: values[end] for parameter, values in changed()}, ANY_HOST)
+        options = server_options(
+            {parameter.name: values[end] for parameter, values in changed()}, SAMPLE_HOST
+        )
         assert len(options) > 70
         notes = cluster.restart(replace(cluster.one, parameters=options))
         assert notes == (), "some were left out"

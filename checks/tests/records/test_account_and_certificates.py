@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from aurora_lab.emulator.controlplane.clusters.maintenance import ACTIONS, OPT_IN_TYPES
+from aurora_lab.emulator.controlplane.clusters.maintenance_actions import MAINTENANCE_ACTIONS, OPT_IN_TYPES
 from aurora_lab.emulator.controlplane.metadata.account import QUOTAS
 from support.records_region import Client, PlainRegion, a_cluster, an_instance, model_text, refused
 
@@ -67,7 +67,7 @@ def test_quotas_count_what_there_is(
 
 
 def test_nothing_is_pending_for_the_newest_version(call: Client, region: PlainRegion) -> None:
-    newest = {"Engine": "aurora-postgresql", "EngineVersion": region.engines.versions()[-1]}
+    newest = {"Engine": "aurora-postgresql", "EngineVersion": region.engines.offered_versions()[-1]}
     arn = a_cluster(region, **newest)["DBClusterArn"]
     assert call("DescribePendingMaintenanceActions")["PendingMaintenanceActions"] == []
     filters = [{"Name": "db-cluster-id", "Values": ["c1"]}]
@@ -81,7 +81,7 @@ def test_nothing_is_pending_for_the_newest_version(call: Client, region: PlainRe
     for wrong in ({"ApplyAction": "paint"}, {"OptInType": "never"}):
         asked = {**wanted, **wrong}
         assert refused(call, "ApplyPendingMaintenanceAction", **asked)[0] == "InvalidParameterValue"
-    for member, known in (("ApplyAction", ACTIONS), ("OptInType", OPT_IN_TYPES)):
+    for member, known in (("ApplyAction", MAINTENANCE_ACTIONS), ("OptInType", OPT_IN_TYPES)):
         text = model_text(call, "ApplyPendingMaintenanceAction", member)
         assert all(value in text for value in known)
 

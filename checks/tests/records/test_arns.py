@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.emulator.controlplane.state.common import Arn, own_name, parse_arn
+from aurora_lab.emulator.controlplane.state.arns import Arn, parse_arn, resolve_resource_name
 
 REGION: Any = SimpleNamespace(name="us-west-2", account="123456789012")
 OWN = "arn:aws:rds:us-west-2:123456789012:"
@@ -48,9 +48,12 @@ def test_the_parts_of_an_arn(text: str, parts: Arn | None) -> None:
     ],
 )
 def test_what_it_names_here(given: str, name: str) -> None:
-    assert own_name(REGION, "cluster", given) == name
+    assert resolve_resource_name(REGION, "cluster", given) == name
 
 
 def test_a_global_databases_arn_has_no_region() -> None:
-    assert own_name(REGION, "global-cluster", "arn:aws:rds::123456789012:global-cluster:world") == "world"
-    assert own_name(REGION, "global-cluster", f"{OWN}global-cluster:world") == ""
+    assert (
+        resolve_resource_name(REGION, "global-cluster", "arn:aws:rds::123456789012:global-cluster:world")
+        == "world"
+    )
+    assert resolve_resource_name(REGION, "global-cluster", f"{OWN}global-cluster:world") == ""

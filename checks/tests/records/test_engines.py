@@ -9,10 +9,10 @@ import pytest
 from aurora_lab.emulator.controlplane.api.dispatch import find_provider_mismatches
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.engines.engine import Engine
-from aurora_lab.emulator.controlplane.engines.known import ENGINES, engine_of, engine_of_family
-from aurora_lab.emulator.controlplane.engines.versions import Engines
+from aurora_lab.emulator.controlplane.engines.registry import ENGINES, get_engine, get_engine_by_family
+from aurora_lab.emulator.controlplane.engines.versions import VersionManager
 from aurora_lab.emulator.controlplane.metadata.certificates import AUTHORITY_NAMES
-from aurora_lab.emulator.controlplane.metadata.engines import OTHER_ENGINES, check_engine_version
+from aurora_lab.emulator.controlplane.metadata.engines import UNSUPPORTED_ENGINES, resolve_engine_version
 from aurora_lab.emulator.controlplane.rds.provider import RdsProvider
 from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 from aurora_lab.emulator.runtime.base import Runtime
@@ -115,20 +115,20 @@ def test_the_range_of_acus_by_version(
 
 def test_the_version_of_a_new_cluster(region: PlainRegion) -> None:
     for version in (None, "17", "17.10"):
-        assert check_engine_version(region, "aurora-postgresql", version) == "17.10"
+        assert resolve_engine_version(region, "aurora-postgresql", version) == "17.10"
     with pytest.raises(AwsError) as caught:
-        check_engine_version(region, "aurora-postgresql", "16.4")
+        resolve_engine_version(region, "aurora-postgresql", "16.4")
     assert caught.value.code == "InvalidParameterCombination"
     assert caught.value.message.startswith("Cannot find version 16.4 for aurora-postgresql")
     for engine in ("postgres", "mysql", "cobol"):
         with pytest.raises(AwsError) as caught:
-            check_engine_version(region, engine, None)
+            resolve_engine_version(region, engine, None)
         assert caught.value.code == "InvalidParameterValue"
 
 
 def test_the_models_engines_are_known(call: Client) -> None:
     listed = model_text(call, "DescribeDBEngineVersions", "Engine").partition("Valid Values:")[2].split()
-    assert set(listed) <= {*OTHER_ENGINES.split(), "aurora-postgresql", "aurora-mysql"}
+    assert set(listed) <= {*UNSUPPORTED_ENGINES.split(), "aurora-postgresql", "aurora-mysql"}
     assert len(listed) > 15
 
 
@@ -240,25 +240,27 @@ def test_each_engine_answers_everything(name: str, tmp_path: Path) -> None:
     engine, runtime = ENGINES[name], cast(Runtime, PaperRuntime())
     assert [each for each in Engine.__annotations__ if not hasattr(engine, each)] == []
     template = cast(PostgreSqlTemplate, SimpleNamespace(runtime=runtime, folder=tmp_path, settings=list))
-    engines = Engines(runtime, template)
-    version = engine.installed(engines, None)
-    major = engine.major(version)
-    assert version in engine.versions(engines)
-    assert (engine_of({"Engine": name}), engine_of_family(f"{name}{major}")) == (engine, engine)
-    assert version == engine.latest(engines, major) == engine.present(engines, version)
-    assert engine.catalogue(engines, version).engine_version == version
-    assert version in engine.describe(version) or version.endswith(engine.describe(version).split()[2])
-    assert major in engine.lifecycles
-    engine.check_capacity(version, engine.capacity(version))
-    engine.check({"MasterUsername": "teacher"})
-    for asked in (*engine.never, *engine.lacks):
+    engines = VersionManager(runtime, template)
+    version = engine.resolve_and_install(engines, None)
+    major = engine.major_version(version)
+    assert version in engine.offered_versions(engines)
+    assert (get_engine({"Engine": name}), get_engine_by_family(f"{name}{major}")) == (engine, engine)
+    assert version == engine.latest_version(engines, major) == engine.effective_version(engines, version)
+    assert engine.parameter_catalogue(engines, version).engine_version == version
+    assert version in engine.version_description(version) or version.endswith(
+        engine.version_description(version).split()[2]
+    )
+    assert major in engine.support_dates
+    engine.validate_capacity_range(version, engine.capacity_limits(version))
+    engine.validate_supported_params({"MasterUsername": "teacher"})
+    for asked in (*engine.unsupported_by_aws, *engine.unsupported_locally):
         with pytest.raises(AwsError):
-            engine.check({asked: True})
-    plane = engine.plane(
+            engine.validate_supported_params({asked: True})
+    plane = engine.create_data_plane(
         engines, version, tmp_path / "one", tmp_path / "backup", (tmp_path, tmp_path, "secret")
     )
     assert (plane.has_volume(), plane.is_running("db-1"), plane.promoted_successor()) == (False, False, None)
-    assert type(plane.backup.archive) is type(engine.archive(runtime, tmp_path / "backup"))
-    log = engine.log(tmp_path / "one", "db-1")
-    assert set(engine.exports(log)) <= set(engine.log_types)
-    assert engine.log_files(log) in (None, {})
+    assert type(plane.backup.archive) is type(engine.open_archive(runtime, tmp_path / "backup"))
+    log = engine.server_log_path(tmp_path / "one", "db-1")
+    assert set(engine.exportable_logs(log)) <= set(engine.log_types)
+    assert engine.list_log_files(log) in (None, {})

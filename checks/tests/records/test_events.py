@@ -6,7 +6,12 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.emulator.controlplane.state.events import CATEGORIES, DATABASE_EVENTS, EVENTS, MULTI_AZ_EVENTS
+from aurora_lab.emulator.controlplane.state.events import (
+    AURORA_EVENTS,
+    EVENT_CATEGORIES,
+    MULTI_AZ_EVENTS,
+    RDS_INSTANCE_EVENTS,
+)
 from support.records_region import Client, PlainRegion, model_text, refused
 
 NOW = datetime(2026, 11, 23, 12, 0, tzinfo=UTC)
@@ -25,7 +30,7 @@ def history(region: PlainRegion) -> PlainRegion:
         (ago(minutes=30), "RDS-EVENT-0005", "i1"),
         (ago(minutes=1), "RDS-EVENT-0071", "c1"),
     ):
-        event = EVENTS[event_id]
+        event = AURORA_EVENTS[event_id]
         region.time = moment.isoformat(timespec="milliseconds").replace("+00:00", "Z")
         text = event.text.format(name="i1")
         region.add_event(event.source_type, name, list(event.categories), text, event_id)
@@ -88,7 +93,7 @@ def test_the_default_hour_is_the_models(call: Client) -> None:
 
 def test_events_are_in_auroras_own_words() -> None:
     """FACTS 3.20, 4.18, 5.20, 7.1–7.5."""
-    texts = {event_id.removeprefix("RDS-EVENT-"): event.text for event_id, event in EVENTS.items()}
+    texts = {event_id.removeprefix("RDS-EVENT-"): event.text for event_id, event in AURORA_EVENTS.items()}
     assert texts["0069"] == (
         "Cluster failover failed, check the health of your cluster instances and try again."
     )
@@ -109,7 +114,7 @@ def test_events_are_in_auroras_own_words() -> None:
     assert texts["0374"] == "Successfully resumed the DB instance."
     assert texts["0397"].startswith("Aurora finished changing the DNS name")
     assert "0049" not in texts, "an RDS Multi-AZ event, not Aurora's (FACTS 7.2)"
-    assert {EVENTS[f"RDS-EVENT-00{n}"].categories for n in (69, 70, 71, 72, 73)} == {("failover",)}
+    assert {AURORA_EVENTS[f"RDS-EVENT-00{n}"].categories for n in (69, 70, 71, 72, 73)} == {("failover",)}
 
 
 def test_the_events_of_rds_multi_az_are_not_aurora_s() -> None:
@@ -122,21 +127,21 @@ def test_the_events_of_rds_multi_az_are_not_aurora_s() -> None:
         "0051": "Multi-AZ instance activation completed.",
         "0065": "Recovered from partial failover.",
     }
-    assert not EVENTS.keys() & MULTI_AZ_EVENTS.keys()
+    assert not AURORA_EVENTS.keys() & MULTI_AZ_EVENTS.keys()
 
 
 def test_every_event_is_of_a_known_kind(call: Client) -> None:
     sources = call.model.shape_for("SourceType").enum
-    for event_id, event in (*EVENTS.items(), *MULTI_AZ_EVENTS.items(), *DATABASE_EVENTS.items()):
+    for event_id, event in (*AURORA_EVENTS.items(), *MULTI_AZ_EVENTS.items(), *RDS_INSTANCE_EVENTS.items()):
         assert re.fullmatch(r"RDS-EVENT-\d{4}", event_id)
         assert event.source_type in sources
-        assert set(event.categories) <= set(CATEGORIES[event.source_type]), event_id
-    assert set(CATEGORIES) <= set(sources)
+        assert set(event.categories) <= set(EVENT_CATEGORIES[event.source_type]), event_id
+    assert set(EVENT_CATEGORIES) <= set(sources)
 
 
 def test_event_categories(call: Client) -> None:
     every = call("DescribeEventCategories")["EventCategoriesMapList"]
-    assert {item["SourceType"] for item in every} == set(CATEGORIES)
+    assert {item["SourceType"] for item in every} == set(EVENT_CATEGORIES)
     [one] = call("DescribeEventCategories", SourceType="db-cluster")["EventCategoriesMapList"]
     assert "failover" in one["EventCategories"]
     assert refused(call, "DescribeEventCategories", SourceType="planet")[0] == "InvalidParameterValue"

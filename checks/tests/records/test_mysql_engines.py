@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.emulator.controlplane.metadata.engines import check_engine_version
+from aurora_lab.emulator.controlplane.metadata.engines import resolve_engine_version
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, LEGACY_VERSION
 from support.records_region import Client, PlainRegion, refused
 
@@ -59,7 +59,7 @@ def test_the_version_of_a_new_cluster(region: PlainRegion) -> None:
         (OLDER, OLDER),
     )
     for asked, found in (*both, (LEGACY_VERSION, LEGACY_VERSION)):
-        assert check_engine_version(region, "aurora-mysql", asked) == found  # type: ignore[arg-type]
+        assert resolve_engine_version(region, "aurora-mysql", asked) == found  # type: ignore[arg-type]
 
 
 def test_its_support(call: Client) -> None:

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.emulator.controlplane.engines.versions import Catalogue
+from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue
 from aurora_lab.emulator.controlplane.parameters.effects import effective_parameters
-from aurora_lab.emulator.controlplane.parameters.mysql.table import table
+from aurora_lab.emulator.controlplane.parameters.mysql.table import load_table
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
 from support.records_region import Client, PlainRegion, a_cluster, an_instance, refused
 
@@ -42,7 +42,7 @@ def given(region: PlainRegion, **more: Any) -> dict[str, str]:
     """What the server of an instance gets that is in both groups."""
     cluster: Any = a_cluster(region, DBClusterParameterGroup="mine", Port=3306, **more)
     instance: Any = an_instance(region, group="its", Engine="aurora-mysql")
-    return effective_parameters(region.store, Catalogue(DEFAULT_VERSION, []), cluster, instance)
+    return effective_parameters(region.store, ParameterCatalogue(DEFAULT_VERSION, []), cluster, instance)
 
 
 def test_a_cluster_group_has_all_and_an_instances_group_some(call: Client) -> None:
@@ -59,9 +59,9 @@ def test_a_cluster_group_has_all_and_an_instances_group_some(call: Client) -> No
 
 
 def test_every_default_is_a_possible_value() -> None:
-    for parameter in table().parameters.values():
+    for parameter in load_table().parameters.values():
         if parameter.value is not None and parameter.name != "port":
-            parameter.check(parameter.value)
+            parameter.validate_value(parameter.value)
 
 
 def test_a_server_gets_what_was_changed_and_nothing_else(

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
-from aurora_lab.emulator.controlplane.metadata.engines import instance_class, instance_classes
-from aurora_lab.emulator.controlplane.parameters.catalogue import parameters
+from aurora_lab.emulator.controlplane.metadata.instance_classes import aurora_class_names, vcpus_and_memory
+from aurora_lab.emulator.controlplane.parameters.catalogue import postgresql_parameters
 from aurora_lab.emulator.controlplane.parameters.effects import effective_parameters
 from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
@@ -189,7 +189,7 @@ def test_tls_is_forced_from_17_on(call: Client, region: PlainRegion, cluster_gro
     instance = an_instance(region, group="its")
 
     def forced(version: str) -> str:
-        catalogue = region.engines.of(version).catalogue
+        catalogue = region.engines.get_or_install(version).catalogue
         return effective_parameters(region.store, catalogue, cluster, instance)["rds.force_ssl"]
 
     assert (forced("17.10"), forced("16.14")) == ("on", "off")
@@ -221,11 +221,11 @@ def test_many_connections_do_not_fill_the_memory_with_locks(
 
 def test_every_class_has_a_size(region: PlainRegion, settings: Callable[..., Settings]) -> None:
     cluster = a_cluster(region, ServerlessV2ScalingConfiguration={"MinCapacity": 1.0, "MaxCapacity": 2.0})
-    for name in instance_classes():
-        assert instance_class(name) is not None
+    for name in aurora_class_names():
+        assert vcpus_and_memory(name) is not None
         assert 6 <= int(settings(cluster, DBInstanceClass=name)["max_connections"]) <= 5000
-    assert instance_class("db.m5.large") is None
-    assert instance_class("db.r6g.large") == (2, 16 << 30)
+    assert vcpus_and_memory("db.m5.large") is None
+    assert vcpus_and_memory("db.r6g.large") == (2, 16 << 30)
 
 
 def test_a_group_that_is_gone_sets_nothing(region: PlainRegion, settings: Callable[..., Settings]) -> None:
@@ -236,10 +236,10 @@ def test_a_group_that_is_gone_sets_nothing(region: PlainRegion, settings: Callab
 def extremes(call: Client, which: str) -> dict[str, str]:
     """For each parameter that can be set, its least or greatest value, or its first or last text."""
     chosen = {}
-    for name, parameter in parameters(call.region.catalogue, "cluster").items():
+    for name, parameter in postgresql_parameters(call.region.catalogue, "cluster").items():
         if not parameter.modifiable:
             continue
-        texts = parameter.allowed_texts
+        texts = parameter.allowed_strings
         bound = parameter.bounds[0 if which == "least" else 1]
         if parameter.kind == "boolean":
             chosen[name] = "0" if which == "least" else "1"

@@ -6,7 +6,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from aurora_lab.emulator.controlplane.parameters.parameter import FormulaError, Host, evaluate, is_formula
+from aurora_lab.emulator.controlplane.parameters.formulas import (
+    FormulaError,
+    Host,
+    evaluate_formula,
+    is_formula,
+)
 
 GIB = 1 << 30
 LARGE = Host(memory=16 * GIB, vcpus=2)
@@ -29,11 +34,11 @@ LARGE = Host(memory=16 * GIB, vcpus=2)
 )
 def test_what_a_formula_gives(formula: str, value: int) -> None:
     assert is_formula(formula)
-    assert evaluate(formula, LARGE) == value
+    assert evaluate_formula(formula, LARGE) == value
 
 
 def test_the_largest_class_reaches_the_ceiling() -> None:
-    assert evaluate("LEAST({DBInstanceClassMemory/9531392},5000)", Host(1024 * GIB, 128)) == 5000
+    assert evaluate_formula("LEAST({DBInstanceClassMemory/9531392},5000)", Host(1024 * GIB, 128)) == 5000
 
 
 @pytest.mark.parametrize(
@@ -60,7 +65,7 @@ def test_the_largest_class_reaches_the_ceiling() -> None:
 )
 def test_what_is_no_formula(wrong: str) -> None:
     with pytest.raises(FormulaError):
-        evaluate(wrong, LARGE)
+        evaluate_formula(wrong, LARGE)
 
 
 def test_a_plain_value_is_no_formula() -> None:
@@ -71,4 +76,4 @@ def test_a_plain_value_is_no_formula() -> None:
 @given(st.text(alphabet="{}()+-*/,$0123456789.LEASTGRUMlogDBInstanceClassMemory ", max_size=60))
 def test_any_text_gives_a_number_or_a_formula_error(text: str) -> None:
     with suppress(FormulaError):
-        assert isinstance(evaluate(text, LARGE), int)
+        assert isinstance(evaluate_formula(text, LARGE), int)

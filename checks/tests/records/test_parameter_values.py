@@ -2,8 +2,8 @@ from __future__ import annotations
 
 import pytest
 
-from aurora_lab.emulator.controlplane.engines.versions import Catalogue
-from aurora_lab.emulator.controlplane.parameters.catalogue import DATABASE, parameters
+from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue
+from aurora_lab.emulator.controlplane.parameters.catalogue import RDS_LEVEL, postgresql_parameters
 from support.records_region import DEFAULT_GROUP, FAMILY, SETTINGS, Client, PlainRegion, refused
 
 
@@ -191,7 +191,7 @@ def test_rds_lets_postgresql_18_be_told_how_to_read() -> None:
         "unit": None,
         "short_desc": "How asynchronous I/O is done",
     }
-    catalogue = Catalogue("18.6", [*SETTINGS, row])
-    found = parameters(catalogue, DATABASE)["io_method"]
+    catalogue = ParameterCatalogue("18.6", [*SETTINGS, row])
+    found = postgresql_parameters(catalogue, RDS_LEVEL)["io_method"]
     assert (found.allowed, found.static, found.modifiable) == ("sync,worker", True, True)
-    assert "io_method" not in parameters(catalogue, "instance")
+    assert "io_method" not in postgresql_parameters(catalogue, "instance")

@@ -53,7 +53,7 @@ def test_a_view_stays_the_same_until_something_of_its_kind_changes(store: Store)
 )
 def test_what_is_shared_cannot_be_changed_and_a_copy_can(store: Store, change: Any) -> None:
     shared = store.view("Shop")["b"]
-    with pytest.raises(TypeError, match="Ask the store for a copy"):
+    with pytest.raises(TypeError, match="shared and read-only"):
         change(shared)
     for copy in (store.get("Shop", "b"), *store.all("Shop")):
         assert copy == shared
@@ -82,11 +82,11 @@ def test_a_transaction_is_seen_by_others_once_it_is_committed(store: Store) -> N
 
 def test_nothing_is_left_of_a_transaction_that_fails(store: Store) -> None:
     heard: list[Any] = []
-    store.listen(heard.extend)
+    store.set_commit_listener(heard.extend)
     before = store.view("Shop")
     with pytest.raises(ZeroDivisionError), store.transaction():
         store.put("Shop", "a", {})
-        store.afterwards(lambda: heard.append("done"))
+        store.after_commit(lambda: heard.append("done"))
         raise ZeroDivisionError
     assert store.view("Shop") is before
     assert heard == []
@@ -97,7 +97,9 @@ def test_nothing_is_left_of_a_transaction_that_fails(store: Store) -> None:
 def test_who_listens_hears_of_each_change_after_it_is_committed(store: Store) -> None:
     heard: list[Any] = []
     store.view("Shop")
-    store.listen(lambda changes: heard.append((list(changes), elsewhere(lambda: list(store.view("Shop"))))))
+    store.set_commit_listener(
+        lambda changes: heard.append((list(changes), elsewhere(lambda: list(store.view("Shop")))))
+    )
     before = store.get("Shop", "b")
     with store.transaction():
         store.put("Shop", "a", {"owner": "Anton"})
@@ -114,19 +116,19 @@ def test_what_is_to_be_done_afterwards_is_done_once(store: Store) -> None:
         done.append("done")
 
     with store.transaction():
-        store.afterwards(deed)
+        store.after_commit(deed)
         with store.transaction():
-            store.afterwards(deed)
+            store.after_commit(deed)
         assert done == []
     assert done == ["done"]
-    store.afterwards(deed)
+    store.after_commit(deed)
     assert done == ["done", "done"]
 
 
 def test_documents_are_found_by_a_field(store: Store) -> None:
     store.put("Shop", "c", {"owner": "Berta"})
-    found = store.grouped("Shop", "owner")["Berta"]
+    found = store.group_by("Shop", "owner")["Berta"]
     assert found == list(store.view("Shop").values())
-    assert store.grouped("Shop", "owner")["Berta"] is found
+    assert store.group_by("Shop", "owner")["Berta"] is found
     store.delete("Shop", "b")
-    assert store.grouped("Shop", "owner") == {"Berta": [{"owner": "Berta"}]}
+    assert store.group_by("Shop", "owner") == {"Berta": [{"owner": "Berta"}]}

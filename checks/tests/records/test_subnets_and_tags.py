@@ -6,7 +6,7 @@ import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.metadata.subnets import DEFAULT_SUBNETS
-from aurora_lab.emulator.controlplane.metadata.tags import tags_at_creation, tags_of
+from aurora_lab.emulator.controlplane.metadata.tags import list_tags, store_initial_tags
 from support.records_region import DEFAULT_GROUP, Client, PlainRegion, a_cluster, an_instance, refused
 
 SUBNETS = ["subnet-0123456789abcdef0", "subnet-0123456789abcdef1"]
@@ -33,7 +33,7 @@ def test_the_default_subnet_group_covers_three_zones(call: Client) -> None:
 def test_the_life_of_a_subnet_group(call: Client, region: PlainRegion) -> None:
     made = make_subnet_group(call, Tags=[{"Key": "a", "Value": "b"}])
     assert (made["DBSubnetGroupName"], made["SubnetGroupStatus"]) == ("mine", "Complete")
-    assert tags_of(region, made["DBSubnetGroupArn"]) == [{"Key": "a", "Value": "b"}]
+    assert list_tags(region, made["DBSubnetGroupArn"]) == [{"Key": "a", "Value": "b"}]
     assert len(call("DescribeDBSubnetGroups")["DBSubnetGroups"]) == 2
     changed = call("ModifyDBSubnetGroup", DBSubnetGroupName="mine", SubnetIds=[*SUBNETS, DEFAULT_SUBNETS[2]])
     assert changed["DBSubnetGroup"]["DBSubnetGroupDescription"] == "of a test"
@@ -50,7 +50,7 @@ def test_the_life_of_a_subnet_group(call: Client, region: PlainRegion) -> None:
         "DBSubnetGroupNotFoundFault",
         404,
     )
-    assert tags_of(region, made["DBSubnetGroupArn"]) == []
+    assert list_tags(region, made["DBSubnetGroupArn"]) == []
 
 
 @pytest.mark.parametrize(
@@ -86,16 +86,16 @@ def test_a_subnet_group_once_only_and_fifty_at_most(call: Client) -> None:
 
 def test_tags_are_added_shown_and_removed(call: Client, region: PlainRegion) -> None:
     arn = a_cluster(region)["DBClusterArn"]
-    tags_at_creation(region, arn, [{"Key": "b", "Value": "1"}])
+    store_initial_tags(region, arn, [{"Key": "b", "Value": "1"}])
     call("AddTagsToResource", ResourceName=arn, Tags=[{"Key": "a", "Value": ""}, {"Key": "b", "Value": "2"}])
     assert call("ListTagsForResource", ResourceName=arn)["TagList"] == [
         {"Key": "a", "Value": ""},
         {"Key": "b", "Value": "2"},
     ]
     call("RemoveTagsFromResource", ResourceName=arn, TagKeys=["b", "nothing"])
-    assert tags_of(region, arn) == [{"Key": "a", "Value": ""}]
+    assert list_tags(region, arn) == [{"Key": "a", "Value": ""}]
     call("RemoveTagsFromResource", ResourceName=arn, TagKeys=["a"])
-    assert tags_of(region, arn) == []
+    assert list_tags(region, arn) == []
 
 
 def test_an_arn_in_other_letters_has_the_same_tags(call: Client, region: PlainRegion) -> None:

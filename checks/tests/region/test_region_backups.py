@@ -9,7 +9,7 @@ from typing import Any, cast
 
 import pytest
 
-from aurora_lab.emulator.controlplane.clusters.documents import earliest_moment
+from aurora_lab.emulator.controlplane.clusters.backups import retention_start_time
 from aurora_lab.emulator.controlplane.state.clock import LabClock
 from support.local_region import LocalRegion, delete_clusters, eventually, local_region, refused, unique
 
@@ -31,7 +31,7 @@ def fast_region(_fast_region: LocalRegion) -> Iterator[LocalRegion]:
 def test_the_days_of_the_retention_period_are_the_lab_clocks() -> None:
     region = cast(Any, SimpleNamespace(clock=LabClock(1000.0)))
     for days, seconds in ((1, 86.4), (35, 3024.0)):
-        began = datetime.now(UTC).timestamp() - earliest_moment(region, {"BackupRetentionPeriod": days})
+        began = datetime.now(UTC).timestamp() - retention_start_time(region, {"BackupRetentionPeriod": days})
         assert began == pytest.approx(seconds, abs=0.5)
 
 

@@ -20,9 +20,9 @@ OTHER = [{"Key": "other", "Value": "one"}]
 def region(tmp_path: Path) -> Iterator[PaperDatabases]:
     with paper_databases(tmp_path) as found:
         # Every version has the same parameters here.
-        latest = found.engines.latest("18")
+        latest = found.engines.latest_minor_version("18")
         assert latest is not None
-        found.engines.of(latest).template = found.engines.default.template
+        found.engines.get_or_install(latest).template = found.engines.default.template
         yield found
 
 

@@ -8,7 +8,9 @@ from typing import Any
 import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
-from aurora_lab.emulator.controlplane.data_api.values import TYPES, Fields, Statement
+from aurora_lab.emulator.controlplane.data_api.column_types import TYPES_BY_OID
+from aurora_lab.emulator.controlplane.data_api.records import FieldConverter
+from aurora_lab.emulator.controlplane.data_api.statements import Statement
 from support.local_region import MASTER, PASSWORD, LocalRegion, refused
 
 LONG = {"longValue": 1}
@@ -34,7 +36,7 @@ def named(*names: str) -> list[dict[str, Any]]:
     ],
 )
 def test_names_stand_for_parameters_where_sql_has_no_text(sql: str, names: str, text: str) -> None:
-    assert Statement(sql).bind(named(*names, "unused"))[0] == text
+    assert Statement(sql).bind_parameters(named(*names, "unused"))[0] == text
 
 
 def test_the_body_of_a_function_may_have_several_statements() -> None:
@@ -70,13 +72,13 @@ def test_a_call_that_is_wrong_never_reaches_the_database(
     sql: str, given: list[dict[str, Any]], code: str, words: str
 ) -> None:
     with pytest.raises(AwsError) as caught:
-        Statement(sql).bind(given)
+        Statement(sql).bind_parameters(given)
     assert caught.value.code == code
     assert caught.value.message.startswith(words)
 
 
 def field(oid: int, text: str, **options: str) -> dict[str, Any]:
-    return Fields(options).records([TYPES[oid]], [[text.encode()]])[0][0]
+    return FieldConverter(options).convert_rows([TYPES_BY_OID[oid]], [[text.encode()]])[0][0]
 
 
 @pytest.mark.parametrize(

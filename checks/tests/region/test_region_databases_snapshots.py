@@ -168,7 +168,7 @@ def test_snapshots_outlive_the_region(tmp_path: Path) -> None:
         def unfinished(item: dict[str, object]) -> None:
             item["Status"] = "creating"
 
-        region.update("DBSnapshot", "one", unfinished)
+        region.update_document("DBSnapshot", "one", unfinished)
     with paper_databases(tmp_path, planes) as region:
         assert region.snapshot("one")["Status"] == "available"
         region.rds("RestoreDBInstanceFromDBSnapshot", DBInstanceIdentifier="two", DBSnapshotIdentifier="one")
@@ -241,7 +241,9 @@ def test_cloudwatch_knows_an_instance(region: PaperDatabases) -> None:
     region.database()
     about = {"DBInstanceIdentifier": "pg"}
     eventually(
-        lambda: region.metrics.newest("DatabaseConnections", **about), "its connections are counted", 10.0
+        lambda: region.metrics.recent_samples("DatabaseConnections", **about),
+        "its connections are counted",
+        10.0,
     )
 
 

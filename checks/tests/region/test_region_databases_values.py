@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
-from aurora_lab.emulator.controlplane.rds_instances.documents import overlap
+from aurora_lab.emulator.controlplane.rds_instances.windows import windows_overlap
 from support.paper_databases import PaperDatabases, paper_databases
 from support.waiting import eventually
 
@@ -60,7 +60,7 @@ def test_a_document_of_an_older_release_is_shown_with_what_it_lacks(region: Pape
         for name in ("OptionGroupMemberships", "DBSubnetGroup", "DatabaseInsightsMode", "StorageThroughput"):
             del item[name]
 
-    region.update("DBInstance", "pg", older)
+    region.update_document("DBInstance", "pg", older)
     found = region.shown()
     assert found["OptionGroupMemberships"][0]["OptionGroupName"] == "default:postgres-17"
     assert found["DBSubnetGroup"]["DBSubnetGroupName"] == "default"
@@ -342,4 +342,4 @@ def test_option_groups_are_records(region: PaperDatabases) -> None:
     ],
 )
 def test_whether_two_windows_meet(backup: str, maintenance: str, *, meet: bool) -> None:
-    assert overlap(backup, maintenance) is meet
+    assert windows_overlap(backup, maintenance) is meet

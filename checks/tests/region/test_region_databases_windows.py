@@ -11,8 +11,8 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.emulator.controlplane.clusters.documents import DAY_SECONDS, snapshot_is_due
-from aurora_lab.emulator.controlplane.state.clock import timestamp
+from aurora_lab.emulator.controlplane.clusters.backups import DAY_SECONDS, is_automated_snapshot_due
+from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from support import further
 from support.local_databases import available, host, make
 from support.local_region import LocalRegion, unique
@@ -74,7 +74,7 @@ def test_an_automated_snapshot_goes_with_its_retention_period(region: PaperDatab
     region.database()
     (made,) = eventually(lambda: automated(region), "the first is made")
     # As if it had been made before the retention period, which is a day.
-    old = datetime.now(UTC).timestamp() - region.clock.real(DAY_SECONDS) - 60
+    old = datetime.now(UTC).timestamp() - region.clock.to_real_seconds(DAY_SECONDS) - 60
 
     def aged(item: dict[str, Any]) -> None:
         item["_lab"]["at"] = old
@@ -102,17 +102,17 @@ def test_an_automated_snapshot_is_due_in_the_backup_window(region: PaperDatabase
     window = f"{begin:%H:%M}-{begin + timedelta(minutes=40):%H:%M}"
     shut = f"{now + timedelta(hours=2):%H:%M}-{now + timedelta(hours=3):%H:%M}"
     opened, created = begin.timestamp(), "2020-01-01T00:00:00Z"
-    assert snapshot_is_due(region, created, shut, ()), "the first is made whatever the time is"
-    assert not snapshot_is_due(region, timestamp(datetime.now(UTC)), window, ())
-    slow = SimpleNamespace(clock=SimpleNamespace(real=lambda seconds: seconds))
-    assert snapshot_is_due(slow, created, window, [opened - 60])  # type: ignore[arg-type]
-    assert not snapshot_is_due(slow, created, window, [opened + 60])  # type: ignore[arg-type]
-    assert not snapshot_is_due(slow, created, shut, [opened - 60])  # type: ignore[arg-type]
+    assert is_automated_snapshot_due(region, created, shut, ()), "the first is made whatever the time is"
+    assert not is_automated_snapshot_due(region, iso_timestamp(datetime.now(UTC)), window, ())
+    slow = SimpleNamespace(clock=SimpleNamespace(to_real_seconds=lambda seconds: seconds))
+    assert is_automated_snapshot_due(slow, created, window, [opened - 60])  # type: ignore[arg-type]
+    assert not is_automated_snapshot_due(slow, created, window, [opened + 60])  # type: ignore[arg-type]
+    assert not is_automated_snapshot_due(slow, created, shut, [opened - 60])  # type: ignore[arg-type]
     to_come = datetime.now(UTC) + timedelta(days=7)
     ahead = [opened - 60, to_come.timestamp()]
-    assert snapshot_is_due(slow, created, window, ahead), "the clock was ahead"  # type: ignore[arg-type]
-    assert snapshot_is_due(region, timestamp(to_come), shut, ahead[1:])
-    assert snapshot_is_due(slow, created, shut, [opened - DAY_SECONDS])  # type: ignore[arg-type]
+    assert is_automated_snapshot_due(slow, created, window, ahead), "the clock was ahead"  # type: ignore[arg-type]
+    assert is_automated_snapshot_due(region, iso_timestamp(to_come), shut, ahead[1:])
+    assert is_automated_snapshot_due(slow, created, shut, [opened - DAY_SECONDS])  # type: ignore[arg-type]
 
 
 def test_what_is_pending_is_applied_in_the_maintenance_window(region: PaperDatabases) -> None:

@@ -11,7 +11,8 @@ import pytest
 from botocore.exceptions import ClientError
 
 from aurora_lab.emulator.controlplane.api.dispatch import provider_method_name
-from aurora_lab.emulator.controlplane.dsql.provider import TABLES, DsqlProvider
+from aurora_lab.emulator.controlplane.dsql.provider import DsqlProvider
+from aurora_lab.emulator.controlplane.dsql.request_rules import ALL_RULES
 from support.local_dsql import DsqlCluster, delete_dsql_clusters
 from support.local_region import LocalRegion
 
@@ -108,9 +109,9 @@ def test_psql_shows_nothing_of_how_it_is_measured(cluster: DsqlCluster) -> None:
 
 
 def test_somebody_has_decided_on_every_member_of_a_request() -> None:
-    assert {table.operation: table.find_mismatches() for table in TABLES if table.find_mismatches()} == {}
+    assert {table.operation: table.find_mismatches() for table in ALL_RULES if table.find_mismatches()} == {}
     methods = {name for name, _ in inspect.getmembers(DsqlProvider, inspect.isfunction) if name[0] != "_"}
-    assert {provider_method_name(table.operation) for table in TABLES} == methods
+    assert {provider_method_name(table.operation) for table in ALL_RULES} == methods
 
 
 def test_what_the_api_cannot_do_is_refused_by_name(region: LocalRegion) -> None:

@@ -6,8 +6,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from aurora_lab.emulator.controlplane.dsql.statements import Kind, check, split
-from aurora_lab.emulator.controlplane.dsql.transaction import held
+from aurora_lab.emulator.controlplane.dsql.locking_reads import parse_locking_query
+from aurora_lab.emulator.controlplane.dsql.restrictions import validate_statement
+from aurora_lab.emulator.controlplane.dsql.statements import StatementKind, split_statements
 from aurora_lab.emulator.controlplane.pgwire.messages import RefusedError
 from aurora_lab.emulator.controlplane.pgwire.sql_lexer import tokenize_sql
 
@@ -28,15 +29,15 @@ from aurora_lab.emulator.controlplane.pgwire.sql_lexer import tokenize_sql
     ],
 )
 def test_what_a_statement_is_and_writes(sql: str, kinds: str, targets: str) -> None:
-    found = split(sql)
-    assert [each.kind for each in found] == [Kind(kind) for kind in kinds.split()]
-    assert [".".join(name) for each in found for name in each.targets] == targets.split()
+    found = split_statements(sql)
+    assert [each.kind for each in found] == [StatementKind(kind) for kind in kinds.split()]
+    assert [".".join(name) for each in found for name in each.written_tables] == targets.split()
 
 
 def test_only_the_names_of_private_copies_are_rewritten() -> None:
-    (statement,) = split("""SELECT shop.item.id, 'shop.item', "shop".other FROM shop . item""")
+    (statement,) = split_statements("""SELECT shop.item.id, 'shop.item', "shop".other FROM shop . item""")
     rewritten = """SELECT pg_temp.item.id, 'shop.item', "shop".other FROM pg_temp . item"""
-    assert statement.rewritten([("shop", "item")]) == rewritten
+    assert statement.redirect_to_temp_schema([("shop", "item")]) == rewritten
 
 
 @settings(deadline=None)  # other tests take the processors
@@ -53,13 +54,13 @@ def test_any_text_can_be_read(sql: str) -> None:
     for token in tokenize_sql(sql):
         assert ends <= token.start < token.end <= len(sql)
         ends = token.end
-    for statement in split(sql):
+    for statement in split_statements(sql):
         assert statement.text in sql
-        assert statement.rewritten([]) == statement.text
+        assert statement.redirect_to_temp_schema([]) == statement.text
         try:
-            check(statement)
-            if statement.kind is Kind.LOCK:
-                held(statement)
+            validate_statement(statement)
+            if statement.kind is StatementKind.LOCK:
+                parse_locking_query(statement)
         except RefusedError as error:
             assert len(error.sqlstate) == 5
 
@@ -87,16 +88,18 @@ CONDITIONS = [
 
 @pytest.mark.parametrize(("query", "table"), ONE_ROW)
 def test_for_update_takes_a_row_by_its_key(query: str, table: tuple[str, ...]) -> None:
-    asked = held(split(query)[0])
+    asked = parse_locking_query(split_statements(query)[0])
     assert asked.table == table
-    asked.check(["id"])
+    asked.require_full_key(["id"])
 
 
 @pytest.mark.parametrize("condition", CONDITIONS)
 def test_for_update_takes_nothing_but_the_whole_key(condition: str) -> None:
     where = f"WHERE {condition}" if condition else ""
     with pytest.raises(RefusedError, match="equality predicates on the key"):
-        held(split(f"SELECT * FROM account {where} FOR UPDATE")[0]).check(["id"])
+        parse_locking_query(
+            split_statements(f"SELECT * FROM account {where} FOR UPDATE")[0]
+        ).require_full_key(["id"])
 
 
 @pytest.mark.parametrize(
@@ -104,4 +107,4 @@ def test_for_update_takes_nothing_but_the_whole_key(condition: str) -> None:
 )
 def test_for_update_takes_one_table(source: str) -> None:
     with pytest.raises(RefusedError, match="on a single table"):
-        held(split(f"SELECT * FROM {source} WHERE id = 1 FOR UPDATE")[0])
+        parse_locking_query(split_statements(f"SELECT * FROM {source} WHERE id = 1 FOR UPDATE")[0])

@@ -46,7 +46,7 @@ def say(**message):
         print(json.dumps(list(sys.modules)))
         os.kill(os.getpid(), signal.SIGTERM)
 
-daemon.say = say
+daemon.report_to_parent = say
 sys.exit(daemon.main(sys.argv[1:]))
 """
 

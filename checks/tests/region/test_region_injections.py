@@ -12,7 +12,7 @@ import pytest
 
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.clusters import injections
-from aurora_lab.emulator.controlplane.clusters.injections import Injection
+from aurora_lab.emulator.controlplane.clusters.injections import InjectedFault
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.select import select_runtime
 from support import further
@@ -163,10 +163,10 @@ def test_injections_outlast_a_killed_region_and_still_end(target: Target) -> Non
 
 
 def test_a_percentage_is_a_part_of_each_second_or_of_the_log(monkeypatch: pytest.MonkeyPatch) -> None:
-    failure = Injection(25, 101.125, None)
+    failure = InjectedFault(25, 101.125, None)
     for now, hold in ((100.0, 0.25), (100.125, 0.125), (100.5, 0.0), (101.0, 0.125), (102.0, 0.0)):
         monkeypatch.setattr(injections, "time", lambda now=now: now)
-        assert failure.hold() == hold
-    held = list(filter(None, (Injection(25, 200.0, [30, 40]).hold() for _ in range(10_000))))
+        assert failure.wal_delay_seconds() == hold
+    held = list(filter(None, (InjectedFault(25, 200.0, [30, 40]).wal_delay_seconds() for _ in range(10_000))))
     assert 2000 < len(held) < 3000
     assert 0.03 <= min(held) < max(held) <= 0.04

@@ -9,7 +9,13 @@ from typing import Any
 import pytest
 from botocore.exceptions import ClientError
 
-from aurora_lab.emulator.controlplane.insights import Sample, dimensions, load, matching, tokenized
+from aurora_lab.emulator.controlplane.insights.db_load import (
+    SessionSample,
+    compute_load,
+    filter_sessions,
+    normalize_sql,
+    session_dimensions,
+)
 from support.local_region import LocalRegion, eventually
 
 
@@ -23,23 +29,28 @@ from support.local_region import LocalRegion, eventually
     ],
 )
 def test_a_statement_without_its_literals(sql: str, digest: str) -> None:
-    assert tokenized(sql) == digest
+    assert normalize_sql(sql) == digest
 
 
 def test_the_load_is_an_average() -> None:
     def session(wait: str, number: int) -> Any:
-        return dimensions(
+        return session_dimensions(
             (wait, "Lock", f"select {number}", "me", "127.0.0.1", "shop", "app", "client backend")
         )
 
     busy, waits = session("CPU", 1), session("transactionid", 2)
-    samples = [Sample(0, (busy, waits)), Sample(1, (waits,)), Sample(2, ()), Sample(3, (busy,))]
-    assert load(samples, ()) == {(): 1.0}
-    assert load(samples, ("db.wait_event.name",)) == {("CPU",): 0.5, ("transactionid",): 0.5}
-    assert load(samples, ("db.sql_tokenized.statement",)) == {("select ?",): 1.0}
-    assert load(matching(samples, {"db.wait_event.name": "CPU"}), ()) == {(): 0.5}
-    assert [load(samples, (), how)[()] for how in ("min", "max", "sum")] == [0, 2, 4]
-    assert load(samples, ("db.wait_event.name",), "max") == {("CPU",): 1, ("transactionid",): 1}
+    samples = [
+        SessionSample(0, (busy, waits)),
+        SessionSample(1, (waits,)),
+        SessionSample(2, ()),
+        SessionSample(3, (busy,)),
+    ]
+    assert compute_load(samples, ()) == {(): 1.0}
+    assert compute_load(samples, ("db.wait_event.name",)) == {("CPU",): 0.5, ("transactionid",): 0.5}
+    assert compute_load(samples, ("db.sql_tokenized.statement",)) == {("select ?",): 1.0}
+    assert compute_load(filter_sessions(samples, {"db.wait_event.name": "CPU"}), ()) == {(): 0.5}
+    assert [compute_load(samples, (), how)[()] for how in ("min", "max", "sum")] == [0, 2, 4]
+    assert compute_load(samples, ("db.wait_event.name",), "max") == {("CPU",): 1, ("transactionid",): 1}
 
 
 def test_a_lock_is_what_the_load_consists_of(region: LocalRegion) -> None:

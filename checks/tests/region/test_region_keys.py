@@ -8,7 +8,7 @@ from typing import Any, cast
 
 import pytest
 
-from aurora_lab.emulator.controlplane.state.keys import Key, find_key, has_lost_key
+from aurora_lab.emulator.controlplane.state.kms_keys import KmsKey, find_kms_key, has_inaccessible_key
 from support.local_region import LocalRegion, eventually, local_region, refused, unique
 
 RECOVERABLE = "inaccessible-encryption-credentials-recoverable"
@@ -84,10 +84,10 @@ def test_nobody_has_to_load_kms_for_a_key_that_is_not_there(monkeypatch: pytest.
     monkeypatch.delitem(sys.modules, "moto.kms.models", raising=False)
     region = cast(Any, SimpleNamespace(name="us-west-2", account="123456789012"))
     own = "arn:aws:kms:us-west-2:123456789012"
-    assert find_key(region, "alias/aws/rds") == Key(f"{own}:alias/aws/rds", "Enabled")
-    assert find_key(region, f"{own}:key/forgotten") is None
-    assert not has_lost_key(region, {"KmsKeyId": f"{own}:key/forgotten"})
-    assert not has_lost_key(region, {})
+    assert find_kms_key(region, "alias/aws/rds") == KmsKey(f"{own}:alias/aws/rds", "Enabled")
+    assert find_kms_key(region, f"{own}:key/forgotten") is None
+    assert not has_inaccessible_key(region, {"KmsKeyId": f"{own}:key/forgotten"})
+    assert not has_inaccessible_key(region, {})
     assert "moto.kms.models" not in sys.modules
 
 

@@ -18,8 +18,8 @@ from aurora_lab.emulator.client.metering import (
     UnknownClusterError,
     measure_cluster_usage,
 )
-from aurora_lab.emulator.controlplane.state.clock import timestamp
-from aurora_lab.emulator.controlplane.state.region_state import Ledger
+from aurora_lab.emulator.controlplane.state.billing_ledger import BillingLedger
+from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.store import Document, Store
 from aurora_lab.models.billing import Support, bill
 from aurora_lab.models.price_book import price_book
@@ -29,7 +29,7 @@ NOON = datetime(2026, 12, 1, 12, tzinfo=UTC)
 
 def at(minutes: float) -> str:
     """So many minutes after noon."""
-    return timestamp(NOON + timedelta(minutes=minutes))
+    return iso_timestamp(NOON + timedelta(minutes=minutes))
 
 
 def span(start: float, end: float | None, size: str = "db.r6g.large") -> dict[str, Any]:
@@ -107,14 +107,14 @@ def instance(status: str, size: str = "db.r6g.large", **more: Any) -> Document:
     }
 
 
-def sizes(noted: Ledger) -> list[tuple[str, bool]]:
+def sizes(noted: BillingLedger) -> list[tuple[str, bool]]:
     """The classes of the one instance's spans, and whether each still goes on."""
-    (note,) = noted.show()["instances"]
+    (note,) = noted.export()["instances"]
     return [(each["class"], each["end"] is None) for each in note["spans"]]
 
 
 def test_an_instance_is_noted_from_available_to_deleted(store: Store) -> None:
-    noted = Ledger(store)
+    noted = BillingLedger(store)
     store.put("DBCluster", "shop", cluster())
     store.put("DBInstance", "shop-1", instance("creating"))
     assert sizes(noted) == []
@@ -127,11 +127,11 @@ def test_an_instance_is_noted_from_available_to_deleted(store: Store) -> None:
     store.delete("DBInstance", "shop-1")
     store.delete("DBCluster", "shop")
     assert sizes(noted) == [("db.r6g.large", False), ("db.r6g.xlarge", False), ("db.r6g.xlarge", False)]
-    assert noted.show()["clusters"][0]["end"] is not None
+    assert noted.export()["clusters"][0]["end"] is not None
 
 
 def test_a_new_name_is_no_new_instance(store: Store) -> None:
-    noted = Ledger(store)
+    noted = BillingLedger(store)
     store.put("DBCluster", "shop", cluster())
     store.put("DBInstance", "shop-1", instance("available"))
     store.put("DBInstance", "store-1", instance("available", DBInstanceIdentifier="store-1"))
@@ -139,42 +139,42 @@ def test_a_new_name_is_no_new_instance(store: Store) -> None:
     store.put("DBCluster", "store", cluster("store"))
     store.delete("DBCluster", "shop")
     assert sizes(noted) == [("db.r6g.large", True)]
-    (note,) = noted.show()["clusters"]
+    (note,) = noted.export()["clusters"]
     assert (note["cluster"], note["end"]) == ("store", None)
 
 
 def test_what_is_undone_is_not_noted(store: Store) -> None:
-    noted = Ledger(store)
+    noted = BillingLedger(store)
     store.put("DBCluster", "shop", cluster())
     with pytest.raises(RuntimeError), store.transaction():
         store.put("DBInstance", "shop-1", instance("available"))
         raise RuntimeError
-    assert noted.show()["instances"] == []
+    assert noted.export()["instances"] == []
 
 
 def test_what_was_there_before_is_noted_when_the_region_starts(store: Store) -> None:
     store.put("DBCluster", "shop", cluster(StorageType="aurora-iopt1"))
     store.put("DBInstance", "shop-1", instance("available"))
-    noted = Ledger(store)
-    noted.begin(10.0)
-    noted.begin(10.0)
+    noted = BillingLedger(store)
+    noted.start_recording(10.0)
+    noted.start_recording(10.0)
     assert sizes(noted) == [("db.r6g.large", True)]
-    shown = noted.show()
+    shown = noted.export()
     assert [kind for _, kind in shown["clusters"][0]["storage"]] == ["aurora-iopt1"]
     assert [scale for _, scale in shown["scales"]] == [10.0]
 
 
 def test_a_snapshot_is_noted_until_it_is_deleted(store: Store) -> None:
-    noted = Ledger(store)
+    noted = BillingLedger(store)
     for status in ("creating", "available"):
         document = {"SnapshotType": "manual", "Status": status, "DbClusterResourceId": "cluster-1"}
         store.put("DBClusterSnapshot", "snap", document)
     store.put("DBClusterSnapshot", "auto", {**document, "SnapshotType": "automated"})
-    assert [item["end"] for item in noted.show()["snapshots"]] == [None]
+    assert [item["end"] for item in noted.export()["snapshots"]] == [None]
     store.delete("DBClusterSnapshot", "snap")
     store.put("DBClusterSnapshot", "snap", document)
-    assert [item["end"] is None for item in noted.show()["snapshots"]].count(True) == 1
-    assert len(noted.show()["snapshots"]) == 2
+    assert [item["end"] is None for item in noted.export()["snapshots"]].count(True) == 1
+    assert len(noted.export()["snapshots"]) == 2
 
 
 # Lab time.

@@ -10,7 +10,7 @@ import psutil
 import pytest
 
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane import daemon
+from aurora_lab.emulator.controlplane import home_lock
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from aurora_lab.emulator.runtime.processes import is_alive
 from support.local_region import LocalRegion, eventually, short_folder, template_folder
@@ -86,12 +86,12 @@ def test_a_region_puts_back_what_its_clients_find_it_by(folder: Path) -> None:
 def test_a_region_whose_program_stays_away_is_to_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     home, program = Home(tmp_path), tmp_path / "program.py"
     home.state.touch()
-    monkeypatch.setattr(daemon, "PROGRAM", program)
-    own, info = daemon.OwnHome(home), RegionInfo(0, 0, "", 0, "", "", "")
-    assert own.keep(info), "an installer may be at work"
-    monkeypatch.setattr(daemon, "UPDATE_SECONDS", 0.0)
-    assert not own.keep(info)
+    monkeypatch.setattr(home_lock, "INSTALLED_FILE", program)
+    own, info = home_lock.HomeLock(home), RegionInfo(0, 0, "", 0, "", "", "")
+    assert own.refresh(info), "an installer may be at work"
+    monkeypatch.setattr(home_lock, "REINSTALL_GRACE_SECONDS", 0.0)
+    assert not own.refresh(info)
     program.touch()
-    assert own.keep(info)
-    own.leave()
+    assert own.refresh(info)
+    own.release()
     assert not home.info_file.exists()

@@ -120,7 +120,7 @@ def test_a_home_that_was_open_is_closed_at_the_next_start() -> None:
             (home.folder / name).touch()
             (home.folder / name).chmod(0o644)
         home.folder.chmod(0o755)
-        home.close_to_others()
+        home.ensure_private()
         assert home.folder.stat().st_mode & 0o777 == (0o711 if ROOT else 0o700)
         for entry in home.folder.iterdir():
             assert entry.stat().st_mode & 0o077 == 0, entry
@@ -135,7 +135,7 @@ def test_in_a_folder_with_other_things_only_the_regions_own_are_closed() -> None
         (folder / "index.html").touch()
         (folder / "index.html").chmod(0o644)
         (folder / "region.sqlite3").touch(mode=0o644)
-        Home(folder).close_to_others()
+        Home(folder).ensure_private()
         assert folder.stat().st_mode & 0o777 == 0o755
         assert (folder / "index.html").stat().st_mode & 0o777 == 0o644
         assert (folder / "region.sqlite3").stat().st_mode & 0o777 == 0o600
@@ -151,8 +151,8 @@ def test_memory_that_a_neighbour_has_taken_first_is_not_used(monkeypatch: pytest
         taken.mkdir()
         os.chown(taken, 4711, 4711)
         monkeypatch.setenv("AURORA_LAB_MEMORY", "1")
-        monkeypatch.setattr("aurora_lab.emulator.controlplane.home.MEMORY", folder)
+        monkeypatch.setattr("aurora_lab.emulator.controlplane.home.SHARED_MEMORY_DIR", folder)
         with pytest.raises(PermissionError, match="belongs to another user"):
-            Home(folder / "home").close_to_others()
+            Home(folder / "home").ensure_private()
     finally:
         shutil.rmtree(folder)

@@ -8,7 +8,7 @@ import psycopg
 import pytest
 
 from aurora_lab.emulator.client.client import endpoint_ip_addresses
-from aurora_lab.emulator.controlplane.proxies.session import pins
+from aurora_lab.emulator.controlplane.proxies.pinning import find_pin_reason
 from support import further
 from support.local_databases import available, make
 from support.local_proxies import NETWORK, proxy_before, server_of
@@ -40,7 +40,7 @@ from support.local_region import MASTER, PASSWORD, LocalRegion, eventually, refu
     ],
 )
 def test_what_pins_a_session(sql: str, is_pinned: bool) -> None:
-    assert bool(pins(sql)) == is_pinned
+    assert bool(find_pin_reason(sql)) == is_pinned
 
 
 def test_clients_share_connections_until_one_is_pinned(region: LocalRegion, proxied: tuple[str, str]) -> None:

@@ -9,7 +9,7 @@ import pytest
 
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.security_groups.rules import PROGRAMS, why_closed
+from aurora_lab.emulator.controlplane.security_groups.rules import USER_PROGRAMS, port_blocked_reason
 from support.local_region import LocalRegion, eventually, unique
 
 
@@ -33,14 +33,14 @@ TCP = {"ip_protocol": "tcp", "from_port": 5432, "to_port": 5432}
         ([rule(**{**TCP, "from_port": 0, "to_port": 65535}, ip_range={"CidrIp": "0.0.0.0/0"})], True),
         ([rule(**{**TCP, "from_port": 3306, "to_port": 3306}, ip_range={"CidrIp": "0.0.0.0/0"})], False),
         ([rule(**{**TCP, "ip_protocol": "udp"}, ip_range={"CidrIp": "0.0.0.0/0"})], False),
-        ([rule(**TCP, source_group={"GroupId": PROGRAMS.groups[0]})], True),
+        ([rule(**TCP, source_group={"GroupId": USER_PROGRAMS.groups[0]})], True),
         ([rule(**TCP, source_group={"GroupId": "sg-other"})], False),
     ],
 )
 def test_which_rules_let_a_program_in(ingress: list[dict[str, Any]], is_open: bool) -> None:
     known = {"sg-1": {"GroupName": "db", "Ingress": ingress}, "sg-2": {"GroupName": "no", "Ingress": []}}
-    assert (why_closed(known, ["sg-2", "sg-1"], 5432, PROGRAMS) == "") == is_open
-    assert why_closed(known, ["sg-2", "sg-recorded-only"], 5432, PROGRAMS) == ""
+    assert (port_blocked_reason(known, ["sg-2", "sg-1"], 5432, USER_PROGRAMS) == "") == is_open
+    assert port_blocked_reason(known, ["sg-2", "sg-recorded-only"], 5432, USER_PROGRAMS) == ""
 
 
 def test_a_group_without_the_port_times_the_client_out(region: LocalRegion, proxied: tuple[str, str]) -> None:

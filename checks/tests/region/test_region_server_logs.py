@@ -13,15 +13,15 @@ import psycopg
 import pytest
 
 from aurora_lab.emulator.controlplane.server_logs import files as log_files
-from aurora_lab.emulator.controlplane.server_logs.actions import MOST_BYTES
+from aurora_lab.emulator.controlplane.server_logs.actions import MAX_PORTION_BYTES
 from aurora_lab.emulator.controlplane.server_logs.files import (
-    BLOCK,
-    COLUMNS,
-    HEAD,
-    HourlyLog,
-    first_lines,
-    hourly,
-    last_lines,
+    CSV_COLUMNS,
+    FINGERPRINT_BYTES,
+    TAIL_BLOCK_BYTES,
+    HourlyLogIndex,
+    read_first_lines,
+    read_last_lines,
+    split_by_hour,
 )
 from support.local_region import LocalRegion, eventually, refused
 
@@ -50,20 +50,20 @@ class Counted(io.BytesIO):
         return text
 
 
-def contents(log: HourlyLog, with_tables: bool = False) -> dict[str, bytes]:
-    return {file.name: path.read_bytes()[file.begin : file.end] for path, file in log.files(with_tables)}
+def contents(log: HourlyLogIndex, with_tables: bool = False) -> dict[str, bytes]:
+    return {file.name: path.read_bytes()[file.begin : file.end] for path, file in log.list_files(with_tables)}
 
 
 def test_a_log_is_shown_by_the_hour() -> None:
-    files = hourly(b"what came before the first entry\n" + LOG)
+    files = split_by_hour(b"what came before the first entry\n" + LOG)
     assert [file.name.removeprefix("error/postgresql.log.") for file in files] == [
         "2026-12-21-1000",
         "2026-12-21-1100",
         "2026-12-22-0000",
     ]
-    assert files[1].written == datetime(2026, 12, 21, 11, tzinfo=UTC)
+    assert files[1].last_written == datetime(2026, 12, 21, 11, tzinfo=UTC)
     assert sum(file.end - file.begin for file in files) == len(LOG)
-    assert hourly(b"") == []
+    assert split_by_hour(b"") == []
 
 
 def test_hours_are_found_by_looking_at_a_few_entries() -> None:
@@ -71,9 +71,9 @@ def test_hours_are_found_by_looking_at_a_few_entries() -> None:
     text = b"".join(
         f"{at:%Y-%m-%d %H:%M:%S} UTC::@:[12]:LOG:  {n}\n\tmore\n".encode() for n, at in enumerate(minutes)
     )
-    files = hourly(text)
+    files = split_by_hour(text)
     hours = {f"{at:error/postgresql.log.%Y-%m-%d-%H00}": at for at in minutes}
-    assert {file.name: file.written for file in files} == hours
+    assert {file.name: file.last_written for file in files} == hours
     assert [file.begin for file in files] == [0, *(file.end for file in files[:-1])]
     assert files[-1].end == len(text)
     for file in files:
@@ -84,29 +84,29 @@ def test_hours_are_found_by_looking_at_a_few_entries() -> None:
 
 @pytest.mark.parametrize("most", [1, 2, 10_000])
 @pytest.mark.parametrize(
-    "text", [b"", b"one", b"one\n", b"one\n\ntwo\nthree", b"x" * (MOST_BYTES + 9) + b"\nlast\n"]
+    "text", [b"", b"one", b"one\n", b"one\n\ntwo\nthree", b"x" * (MAX_PORTION_BYTES + 9) + b"\nlast\n"]
 )
 def test_a_log_is_whole_in_portions(text: bytes, most: int) -> None:
     file, end = io.BytesIO(b"before\n" + text + b"after\n"), 7 + len(text)
     portions, at = [], 7
-    while portion := first_lines(file, at, end, most, MOST_BYTES):
+    while portion := read_first_lines(file, at, end, most, MAX_PORTION_BYTES):
         portions.append(portion)
         at += len(portion)
     assert b"".join(portions) == text
-    assert all(len(part.splitlines()) <= (most if len(part) <= MOST_BYTES else 1) for part in portions)
-    last = text.splitlines()[-1 if len(text) > MOST_BYTES else -most :]
-    assert last_lines(file, 7, end, most, MOST_BYTES).splitlines() == last
+    assert all(len(part.splitlines()) <= (most if len(part) <= MAX_PORTION_BYTES else 1) for part in portions)
+    last = text.splitlines()[-1 if len(text) > MAX_PORTION_BYTES else -most :]
+    assert read_last_lines(file, 7, end, most, MAX_PORTION_BYTES).splitlines() == last
 
 
 def test_a_portion_is_all_that_is_read_for_it() -> None:
     text = b"".join(b"line %d\n" % number for number in range(100_000))
     file = Counted(text)
-    assert first_lines(file, 7, len(text), 2) == b"line 1\nline 2\n"
+    assert read_first_lines(file, 7, len(text), 2) == b"line 1\nline 2\n"
     assert file.count == 14
     file = Counted(text)
-    end = last_lines(file, 0, len(text), 5000)
+    end = read_last_lines(file, 0, len(text), 5000)
     assert end.splitlines() == text.splitlines()[-5000:]
-    assert file.count <= len(end) + BLOCK
+    assert file.count <= len(end) + TAIL_BLOCK_BYTES
 
 
 def test_a_look_at_a_log_reads_only_what_is_new(tmp_path: Path) -> None:
@@ -114,45 +114,45 @@ def test_a_look_at_a_log_reads_only_what_is_new(tmp_path: Path) -> None:
     opened = [Counted(first), Counted(first), Counted(first + more)]
     waiting = list(opened)
     path: Any = SimpleNamespace(name="db.log", with_name=tmp_path.joinpath, open=lambda _: waiting.pop(0))
-    log = HourlyLog(path)
+    log = HourlyLogIndex(path)
     for _ in opened:
-        log.files(with_tables=True)
+        log.list_files(include_csv=True)
     # Once for the hours, and once for their tables.
-    assert [file.count - HEAD for file in opened] == [2 * len(first), 0, 2 * len(more)]
+    assert [file.count - FINGERPRINT_BYTES for file in opened] == [2 * len(first), 0, 2 * len(more)]
 
 
 def test_a_log_is_the_same_however_it_has_grown(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     path, text = tmp_path / "db.log", b"before the first entry\n" + LOG
-    expected = {file.name: text[file.begin : file.end] for file in hourly(text)}
-    log = HourlyLog(path)
+    expected = {file.name: text[file.begin : file.end] for file in split_by_hour(text)}
+    log = HourlyLogIndex(path)
     assert contents(log) == {}
     for size in range(len(text) + 1):
         path.write_bytes(text[:size])
         found = contents(log)
     assert found == expected
-    monkeypatch.setattr(log_files, "PIECE", 10)
-    assert contents(HourlyLog(path)) == expected
+    monkeypatch.setattr(log_files, "SCAN_CHUNK_BYTES", 10)
+    assert contents(HourlyLogIndex(path)) == expected
 
 
 def test_a_log_that_is_begun_anew_is_read_anew(tmp_path: Path) -> None:
     path = tmp_path / "db.log"
-    log = HourlyLog(path)
+    log = HourlyLogIndex(path)
     for text in (LOG, LOG.replace(b"2026", b"2027") + LOG[-50:], LOG[:200]):
         path.write_bytes(text)
-        assert contents(log, with_tables=True) == contents(HourlyLog(path), with_tables=True)
+        assert contents(log, with_tables=True) == contents(HourlyLogIndex(path), with_tables=True)
 
 
 def test_a_csvlog_says_the_same_as_a_table(tmp_path: Path) -> None:
     path = tmp_path / "db.log"
-    log = HourlyLog(path)
+    log = HourlyLogIndex(path)
     for text in (LOG[: LOG.index(b"2026-12-22")], LOG):
         path.write_bytes(text)
         made = {
             name: table for name, table in contents(log, with_tables=True).items() if name.endswith(".csv")
         }
-    assert list(made) == [f"{file.name}.csv" for file in hourly(LOG)]
+    assert list(made) == [f"{file.name}.csv" for file in split_by_hour(LOG)]
     _, eleven, _ = made.values()
-    (row,) = csv.DictReader(io.StringIO(eleven.decode()), COLUMNS.split())
+    (row,) = csv.DictReader(io.StringIO(eleven.decode()), CSV_COLUMNS.split())
     assert {name: value for name, value in row.items() if value} == {
         "log_time": "2026-12-21 11:00:00.000 UTC",
         "user_name": "me",
@@ -166,7 +166,7 @@ def test_a_csvlog_says_the_same_as_a_table(tmp_path: Path) -> None:
         "message": "syntax error at character 1",
         "query": "selct\n1",
     }
-    *_, last = csv.DictReader(io.StringIO(b"".join(made.values()).decode()), COLUMNS.split())
+    *_, last = csv.DictReader(io.StringIO(b"".join(made.values()).decode()), CSV_COLUMNS.split())
     assert (last["process_id"], last["session_line_num"]) == ("12", "2")
 
 

@@ -24,9 +24,9 @@ from aurora_lab.cli.region.doctor import Level, check_region
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane import region as core
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
-from aurora_lab.emulator.controlplane.state import region_state
+from aurora_lab.emulator.controlplane.state import frontend
 from aurora_lab.emulator.controlplane.state.clock import LabClock
-from aurora_lab.emulator.controlplane.store import StateError, Store
+from aurora_lab.emulator.controlplane.store import StateFileError, Store
 from aurora_lab.emulator.endpoints.dns import Record
 from aurora_lab.emulator.endpoints.router import PortTakenError
 from aurora_lab.emulator.runtime.base import Runtime
@@ -107,13 +107,13 @@ def test_a_state_file_of_a_newer_version_is_left_alone(tmp_path: Path) -> None:
     connection = sqlite3.connect(path)
     connection.execute("PRAGMA user_version = 99")
     connection.close()
-    with pytest.raises(StateError, match="newer aurora-lab"):
+    with pytest.raises(StateFileError, match="newer aurora-lab"):
         Store(path)
 
 
 @given(st.floats(0.1, 1000), st.floats(0, 1e6))
 def test_the_lab_clock_scales_durations(scale: float, lab_seconds: float) -> None:
-    assert LabClock(scale).real(lab_seconds) == pytest.approx(lab_seconds / scale)
+    assert LabClock(scale).to_real_seconds(lab_seconds) == pytest.approx(lab_seconds / scale)
 
 
 @pytest.mark.parametrize("scale", [0, -1, 0.05, 1001, float("nan"), float("inf")])
@@ -160,11 +160,13 @@ def test_who_seeds_chance_alike_does_not_choose_the_same_port() -> None:
 
 def test_an_address_that_was_taken_meanwhile_is_left_to_its_taker(monkeypatch: pytest.MonkeyPatch) -> None:
     found = iter([("127.0.0.1", 5432), ("127.0.0.2", 5432)])
-    monkeypatch.setattr(region_state, "choose_router_address", lambda _preferred: next(found))
-    shared = region_state.Front.__new__(region_state.Front)
+    monkeypatch.setattr(
+        "aurora_lab.emulator.controlplane.state.frontend.router_address", lambda _preferred: next(found)
+    )
+    shared = frontend.Frontend.__new__(frontend.Frontend)
     shared.published = None
     shared.router = Mock(start=Mock(side_effect=[PortTakenError("somebody was faster"), 5432]))
-    shared.listen(None)
+    shared.start_router(None)
     assert shared.address == ("127.0.0.2", 5432)
 
 
@@ -179,10 +181,10 @@ def test_who_changes_the_state_and_who_makes_a_worker_do_not_wait_for_each_other
         """As a worker is made: by what the state file says."""
         being_made.set()
         region.store.all("DBCluster")
-        return Mock(serving=frozenset)
+        return Mock(serving_servers=frozenset)
 
-    monkeypatch.setitem(core.WORKERS, "cluster", make)
-    maker = threading.Thread(target=region.workers.get, args=("cluster-NEW",), daemon=True)
+    monkeypatch.setitem(core.CONTROLLER_FACTORIES, "cluster", make)
+    maker = threading.Thread(target=region.controllers.get_or_start, args=("cluster-NEW",), daemon=True)
     with region.store.transaction():
         maker.start()
         assert being_made.wait(10.0)
@@ -200,13 +202,13 @@ def test_a_slow_thread_does_not_put_back_endpoints_that_are_out_of_date(
 
     def slow(*_: object) -> dict[str, Record]:
         """Somebody else touches the region, and is done, before this thread is."""
-        monkeypatch.setattr(core, "records", lambda *_: new)
+        monkeypatch.setattr(core, "build_dns_records", lambda *_: new)
         region.publish_changes()
         return {"old": Record("old", ())}
 
-    monkeypatch.setattr(core, "records", slow)
+    monkeypatch.setattr(core, "build_dns_records", slow)
     region.publish_changes()
-    assert region.zone.names() == ("new",)
+    assert region.dns_zone.names() == ("new",)
     region.store.close()
 
 
@@ -246,11 +248,11 @@ def test_a_home_says_where_its_clusters_files_lie_if_not_where_they_are_looked_f
     try:
         (home.folder / "data" / "clusters" / "cluster-1").mkdir(parents=True)
         assert home.data == home.folder / "data"
-        assert home.data_elsewhere() == ""
+        assert home.misplaced_data_message() == ""
         monkeypatch.setenv("AURORA_LAB_MEMORY", "1")
-        assert "without AURORA_LAB_MEMORY" in home.data_elsewhere()
+        assert "without AURORA_LAB_MEMORY" in home.misplaced_data_message()
         monkeypatch.delenv("AURORA_LAB_MEMORY")
         home.folder.parent.chmod(0o700)
-        assert f"chmod o+x {home.folder.parent}`" in home.data_elsewhere()
+        assert f"chmod o+x {home.folder.parent}`" in home.misplaced_data_message()
     finally:
         shutil.rmtree(folder)

@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.controlplane.notices import take_notices
 from aurora_lab.emulator.controlplane.parameters import aurora
-from aurora_lab.emulator.controlplane.strict_mode import STRICT
+from aurora_lab.emulator.controlplane.startup_notices import pop_startup_notices
+from aurora_lab.emulator.controlplane.strict_mode import STRICT_SQL_MODE
 from aurora_lab.emulator.dataplane.mysql.server_options import build_server_options
 from aurora_lab.emulator.runtime.mysql.versions import MYSQL_VERSIONS
 from support.paper import LOGIN, paper_region
@@ -97,7 +97,7 @@ def test_only_clusters_that_lost_strict_mode_are_told_and_only_once(tmp_path: Pa
             DBParameterGroupFamily="aurora-mysql8.0",
             Description="a",
         )
-        advised = {"ParameterName": "sql_mode", "ParameterValue": STRICT, "ApplyMethod": "immediate"}
+        advised = {"ParameterName": "sql_mode", "ParameterValue": STRICT_SQL_MODE, "ApplyMethod": "immediate"}
         region.rds("ModifyDBClusterParameterGroup", **group, Parameters=[advised])
         for name, (template, request) in stored.items():
             region.rds("CreateDBCluster", DBClusterIdentifier=name, Engine="aurora-mysql", **LOGIN, **request)
@@ -121,4 +121,4 @@ def test_only_clusters_that_lost_strict_mode_are_told_and_only_once(tmp_path: Pa
                 each for each in region.rds("DescribeEvents")["Events"] if "sql_mode" in each["Message"]
             ]
             assert [each["SourceIdentifier"] for each in events] == ["changed"]
-            assert take_notices(Home(tmp_path)) == [events[0]["Message"]] * count
+            assert pop_startup_notices(Home(tmp_path)) == [events[0]["Message"]] * count

@@ -56,7 +56,7 @@ def test_a_region_of_an_earlier_release_is_replaced(
     assert client.region_status(region.home)["scale"] == 25.0
     region.wait_available(cluster["DBClusterIdentifier"])
     assert region.ask(cluster["Endpoint"], "SELECT i FROM item") == [(7,)]
-    assert client.region_status(region.home)["releases"] == ["0000000000", release.code()]
+    assert client.region_status(region.home)["releases"] == ["0000000000", release.region_code_digest()]
 
 
 def test_many_who_find_it_replace_it_once(region: LocalRegion) -> None:
@@ -71,7 +71,7 @@ def test_many_who_find_it_replace_it_once(region: LocalRegion) -> None:
 def test_two_releases_do_not_end_each_other_s_region_in_turns(
     region: LocalRegion, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    had_run(region, release.code(), "ffffffffff")
+    had_run(region, release.region_code_digest(), "ffffffffff")
     found = client.inspect_running_region(region.home)
     assert found is not None
     assert found.age is ReleaseAge.LATER
@@ -97,7 +97,7 @@ def test_a_copy_is_the_same_release_and_a_change_is_another(tmp_path: Path) -> N
         )
         return done.stdout.split()
 
-    ours = [release.version(), release.code()]
+    ours = [release.release_version(), release.region_code_digest()]
     assert told() == ours
     (copy / "view" / "words.py").write_text("")
     version, code = told()

@@ -9,13 +9,13 @@ import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.engines.mysql import AuroraMySql
-from aurora_lab.emulator.controlplane.engines.versions import Engines
+from aurora_lab.emulator.controlplane.engines.versions import VersionManager
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.mysql import binaries
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, MYSQL_VERSIONS
 
 OLDER, *_ = MYSQL_VERSIONS
-NO_POSTGRESQL = cast(Engines, None)
+NO_POSTGRESQL = cast(VersionManager, None)
 
 
 def program(file: Path, says: str) -> None:
@@ -48,7 +48,7 @@ def test_new_clusters_have_the_version_of_the_named_folder(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, version: str, new: str
 ) -> None:
     folder = named(monkeypatch, tmp_path, version)
-    assert AuroraMySql().installed(NO_POSTGRESQL, None) == new
+    assert AuroraMySql().resolve_and_install(NO_POSTGRESQL, None) == new
     found = binaries.ensure_mysql_binaries(new)
     assert (found.version, found.path("mysqld")) == (version, folder / "sbin/mysqld")
     assert found.path("mysql_tzinfo_to_sql") == folder / "bin/mysql_tzinfo_to_sql"
@@ -83,7 +83,7 @@ def test_a_cluster_is_refused_if_the_named_folder_is_of_no_use(
     for folder, why in ((tmp_path / "nowhere", "No such file"), (tmp_path, "has no mysql_tzinfo_to_sql")):
         monkeypatch.setenv(binaries.BIN_VARIABLE, str(folder))
         with pytest.raises(AwsError, match=f"{why}.* Start the region with another {binaries.BIN_VARIABLE}"):
-            AuroraMySql().installed(NO_POSTGRESQL, None)
+            AuroraMySql().resolve_and_install(NO_POSTGRESQL, None)
 
 
 def test_user_finds_what_root_has_fetched(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:

@@ -96,7 +96,7 @@ def main(folder: Path, version: str) -> None:
         shell |= {"PYTHONPATH": str(folder), "AWS_MAX_ATTEMPTS": "1"}
         configure_shell_clients(home, info, plain)
         if version == "1":
-            (home.programs / "aws").unlink(missing_ok=True)
+            (home.programs_folder / "aws").unlink(missing_ok=True)
 
         def run(number: int) -> dict[str, object]:
             notes = folder / f"notes-{number}"

@@ -6,7 +6,7 @@ import pytest
 
 from aurora_lab.course.scenarios.all import ExperimentCluster
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.lab_api.fault_words import asked
+from aurora_lab.emulator.controlplane.lab_api.fault_requests import build_fault_request
 from support.local_region import PASSWORD, LocalRegion, unique
 
 
@@ -18,6 +18,6 @@ def experiment(region: LocalRegion, patch: pytest.MonkeyPatch, scale: float) -> 
         patch.setenv(name, value)
 
     def fault(kind: str, name: str, action: str | None = None, cluster: str | None = None) -> object:
-        return client.call_lab_api(region.home, "fault", asked(kind, name, action, cluster))
+        return client.call_lab_api(region.home, "fault", build_fault_request(kind, name, action, cluster))
 
     return ExperimentCluster(unique("toll"), region.info.region, lambda: 5 / scale, fault)

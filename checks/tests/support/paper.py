@@ -18,7 +18,7 @@ from typing import Any
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.controlplane.rds.provider import RdsProvider
 from aurora_lab.emulator.controlplane.region import Region
-from aurora_lab.emulator.controlplane.state.part import Watcher
+from aurora_lab.emulator.controlplane.state.component import Reconciler
 from aurora_lab.emulator.dataplane.health_check import WalSample
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES, NodeStatus, VolumeStatus
 from aurora_lab.emulator.dataplane.types import (
@@ -290,15 +290,17 @@ class PaperRegion(Region):
         transaction = self.store.transaction
         self.store.transaction = lambda: _counted(transaction())  # type: ignore[method-assign]
 
-    def plane(self, resource_id: str) -> PaperPlane:  # type: ignore[override]
+    def build_data_plane(self, resource_id: str) -> PaperPlane:  # type: ignore[override]
         return self.planes.setdefault(resource_id, PaperPlane())
 
     def stand_still(self) -> None:
-        """From now on only calls change documents. After `halt` alone, automated snapshots are still taken."""
-        for part in self.parts:
-            if isinstance(part, Watcher):
-                part.finish()
-        self.halt()
+        """From now on only calls change documents. After `stop_reconciling` alone, automated snapshots are still
+        taken.
+        """
+        for part in self.components:
+            if isinstance(part, Reconciler):
+                part.shut_down()
+        self.stop_reconciling()
 
     def plane_of_cluster(self, name: str) -> PaperPlane:
         return self.planes[self.described(name)["DbClusterResourceId"]]
@@ -337,7 +339,9 @@ class PaperRegion(Region):
     def settled(self, name: str, status: str = "available") -> None:
         eventually(lambda: self.statuses(name) == {status}, f"{name} is {status}")
         # A reader is available a moment before the step ends that started it, and until then nobody promotes it.
-        assert self.workers.get(self.described(name)["DbClusterResourceId"]).background.wait(60.0)
+        assert self.controllers.get_or_start(
+            self.described(name)["DbClusterResourceId"]
+        ).background.wait_for_all(60.0)
 
 
 @contextmanager

@@ -11,7 +11,7 @@ from typing import Any
 from unittest.mock import patch
 
 from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.emulator.controlplane.rds_instances import snapshots, worker
+from aurora_lab.emulator.controlplane.rds_instances import controller, snapshots
 from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
 from aurora_lab.emulator.dataplane.types import InstanceSpec, MasterUser, NotReachableError, RestoreSource
 from support.paper import LOGIN, PaperPlane, PaperRegion
@@ -118,10 +118,10 @@ class PaperBackup:
 class PaperDatabases(PaperRegion):
     """A Region whose RDS DB instances have servers on paper, too."""
 
-    def plane(self, resource_id: str) -> PaperPlane:  # type: ignore[override]
+    def build_data_plane(self, resource_id: str) -> PaperPlane:  # type: ignore[override]
         if resource_id.startswith("db-"):
             return self.planes.setdefault(resource_id, PaperDatabase())
-        return super().plane(resource_id)
+        return super().build_data_plane(resource_id)
 
     def database(self, name: str = "pg", wait: bool = True, **asked: Any) -> dict[str, Any]:
         usual = {"Engine": "postgres", "DBInstanceClass": "db.t4g.micro", "AllocatedStorage": 20, **LOGIN}
@@ -174,8 +174,8 @@ def paper_databases(folder: Path, planes: dict[str, PaperPlane] | None = None) -
     home.data.mkdir(parents=True, exist_ok=True)
     region = PaperDatabases(home, {} if planes is None else planes, 300.0)
     with (
-        patch.object(snapshots, "take_image", _paper_image),
-        patch.object(worker, "RdsWalArchiver", PaperBackup),
+        patch.object(snapshots, "take_base_backup", _paper_image),
+        patch.object(controller, "RdsWalArchiver", PaperBackup),
     ):
         region.open()
         try:

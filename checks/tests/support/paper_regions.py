@@ -26,7 +26,7 @@ class FurtherRegion(PaperRegion):
 
 def open_away(first: PaperRegion) -> PaperRegion:
     """The lab's Region in Ireland; made where there is none yet."""
-    first.another = lambda name, home: FurtherRegion(name, home, first)  # type: ignore[method-assign]
+    first.create_sibling = lambda name, home: FurtherRegion(name, home, first)  # type: ignore[method-assign]
     away = first.regions.open(AWAY)
     assert isinstance(away, PaperRegion)
     return away

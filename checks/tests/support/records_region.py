@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
-from aurora_lab.emulator.controlplane.engines.versions import Engines
+from aurora_lab.emulator.controlplane.engines.versions import VersionManager
 from aurora_lab.emulator.controlplane.rds.provider import RdsProvider
 from aurora_lab.emulator.controlplane.store import Document, Store
 from support.operations import Operations
@@ -47,13 +47,13 @@ class PaperEngine:
         return self.catalogue.engine_version
 
 
-class PaperEngines(Engines):
+class PaperEngines(VersionManager):
     """As the region's, without runtimes: every version has the settings of 17.10."""
 
     def __init__(self) -> None:
         self.default: Any = PaperEngine(Catalogue())
 
-    def of(self, version: str) -> Any:
+    def get_or_install(self, version: str) -> Any:
         return self.default if version == self.default.version else PaperEngine(Catalogue(version))
 
 

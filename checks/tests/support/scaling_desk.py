@@ -8,10 +8,10 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.emulator.controlplane.autoscaling.keeper import ReaderScaling
+from aurora_lab.emulator.controlplane.autoscaling.controller import AutoScalingController
 from aurora_lab.emulator.controlplane.autoscaling.provider import ScalingProvider
-from aurora_lab.emulator.controlplane.state.clock import LabClock, timestamp
-from aurora_lab.emulator.controlplane.state.metrics import Metrics
+from aurora_lab.emulator.controlplane.state.clock import LabClock, iso_timestamp
+from aurora_lab.emulator.controlplane.state.metrics import MetricBuffer
 from aurora_lab.emulator.controlplane.store import Document, Store
 
 TARGET = {"ServiceNamespace": "rds", "ScalableDimension": "rds:cluster:ReadReplicaCount"}
@@ -44,17 +44,17 @@ class Desk:
     def __init__(self, state: Path) -> None:
         self.store = Store(state)
         self.clock = LabClock(1)  # no minute passes that a test does not make
-        self.metrics = Metrics()
-        self.reader_scaling = ReaderScaling(self)  # type: ignore[arg-type]
-        self.reader_scaling.instances = Instances(self.store)  # type: ignore[assignment]
+        self.metrics = MetricBuffer()
+        self.reader_scaling = AutoScalingController(self)  # type: ignore[arg-type]
+        self.reader_scaling.instance_actions = Instances(self.store)  # type: ignore[assignment]
         self.provider = ScalingProvider(self)  # type: ignore[arg-type]
 
-    def part(self, kind: type[ReaderScaling]) -> ReaderScaling:
-        assert kind is ReaderScaling
+    def component(self, kind: type[AutoScalingController]) -> AutoScalingController:
+        assert kind is AutoScalingController
         return self.reader_scaling
 
     def now(self) -> str:
-        return timestamp()
+        return iso_timestamp()
 
     def cluster(self, name: str, readers: int = 0, status: str = "available") -> None:
         """A cluster with a writer `NAME-0` and readers made by hand."""
@@ -65,7 +65,7 @@ class Desk:
         }
         self.store.put("DBCluster", name, document)
         for number in range(readers + 1):
-            self.reader_scaling.instances.create_db_instance(
+            self.reader_scaling.instance_actions.create_db_instance(
                 DBInstanceIdentifier=f"{name}-{number}",
                 DBInstanceClass="db.r6g.large",
                 Engine="aurora-postgresql",
@@ -85,10 +85,10 @@ class Desk:
             about = {"DBClusterIdentifier": cluster, "Role": "READER"}
             readers = self.readers(cluster)
             for _reader in readers:
-                self.metrics.note(metric, total / len(readers), "Count", about, at=at)
+                self.metrics.record(metric, total / len(readers), "Count", about, at=at)
             # Begun, ordered, fulfilled.
             for _step in range(3):
-                self.reader_scaling.look()
+                self.reader_scaling.reconcile()
 
 
 class Instances:

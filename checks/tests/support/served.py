@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.server import HttpServer, start_http_server
-from aurora_lab.emulator.controlplane.interfaces import Interfaces
+from aurora_lab.emulator.controlplane.interfaces import HttpApplications
 from support.paper import PaperRegion, paper_region
 from support.stub_region import boto
 
@@ -66,7 +66,7 @@ def served_region(folder: Path) -> Iterator[Served]:
     with paper_region(folder) as region:
         for service in KEPT_BY_MOTO:
             backends(service)[region.account][region.name].reset()
-        server = start_http_server(Interfaces(region, "on paper", lambda: "", lambda: None).app)
+        server = start_http_server(HttpApplications(region, "on paper", lambda: "", lambda: None).app)
         try:
             yield Served(region, server)
         finally:

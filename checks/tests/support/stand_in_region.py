@@ -13,7 +13,7 @@ from typing import Any
 import click.testing
 
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
-from aurora_lab.emulator.controlplane.release import code
+from aurora_lab.emulator.controlplane.release import region_code_digest
 
 Run = Callable[..., click.testing.Result]
 """Runs `aurora-lab` in the test's own process."""
@@ -86,7 +86,7 @@ class StandIn:
         self.events: list[dict[str, Any]] = []
         self.ledger: dict[str, Any] = {}
         self.names: dict[str, str] = {}
-        self.releases = [code()]
+        self.releases = [region_code_digest()]
         self.calls: list[tuple[str, dict[str, Any]]] = []
 
     def answer(self, name: str, body: dict[str, Any] | None) -> Any:

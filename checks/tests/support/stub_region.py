@@ -24,7 +24,7 @@ from botocore.exceptions import ClientError
 from aurora_lab.emulator.controlplane.api.application import ApiApplication
 from aurora_lab.emulator.controlplane.api.models import service_model
 from aurora_lab.emulator.controlplane.api.server import HttpServer, start_http_server
-from aurora_lab.emulator.controlplane.moto.mount import make_app
+from aurora_lab.emulator.controlplane.moto.mount import create_wsgi_app
 from support.fuzzing import authorization
 from support.shapes import full_value
 
@@ -52,7 +52,7 @@ class StubProvider:
 
 @contextmanager
 def serving(providers: Mapping[str, object], **options: Any) -> Iterator[HttpServer]:
-    server = start_http_server(make_app(providers, **options))
+    server = start_http_server(create_wsgi_app(providers, **options))
     try:
         yield server
     finally:
@@ -151,7 +151,7 @@ def post(port: int, body: str, agent: str = "test", timeout: float = 30.0) -> tu
 
 
 if __name__ == "__main__":
-    stub = start_http_server(make_app({service: StubProvider(service) for service in OWN_SERVICES}))
+    stub = start_http_server(create_wsgi_app({service: StubProvider(service) for service in OWN_SERVICES}))
     print(stub.port, flush=True)
     sys.stdin.read()  # until whoever started it closes the pipe, or ends
     stub.close()

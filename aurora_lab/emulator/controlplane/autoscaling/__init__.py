@@ -1,1 +1,1 @@
-"""Application Auto Scaling for Aurora's readers: its API, its alarms, and the thread that acts on them."""
+"""Application Auto Scaling for Aurora readers: its API, its alarms and its controller."""

@@ -6,20 +6,21 @@ from collections.abc import Sequence
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.autoscaling import documents
+from aurora_lab.emulator.controlplane.autoscaling import documents, validation
+from aurora_lab.emulator.controlplane.autoscaling.activities import enforce_capacity_range
+from aurora_lab.emulator.controlplane.autoscaling.controller import AutoScalingController
 from aurora_lab.emulator.controlplane.autoscaling.documents import Policy, Target
-from aurora_lab.emulator.controlplane.autoscaling.keeper import ReaderScaling, adjust
-from aurora_lab.emulator.controlplane.state.common import public
-from aurora_lab.emulator.controlplane.state.part import Actions
-from aurora_lab.emulator.controlplane.store import Kind, picked
+from aurora_lab.emulator.controlplane.state.common import public_fields
+from aurora_lab.emulator.controlplane.state.component import Actions
+from aurora_lab.emulator.controlplane.store import Kind, pick_fields
 
-CONFIGURATION = "TargetTrackingScalingPolicyConfiguration"
-MOST_POLICIES = 50
-"""The maximum for a target: the service's default quota."""
+CONFIGURATION_FIELD = "TargetTrackingScalingPolicyConfiguration"
+MAX_POLICIES_PER_TARGET = 50
+"""The service's default quota."""
 
 
 class ScalingProvider(Actions):
-    """A method for each operation; those without one are answered as not implemented."""
+    """Has one method for each supported action. Other actions are reported as not implemented."""
 
     def register_scalable_target(
         self,
@@ -33,33 +34,35 @@ class ScalingProvider(Actions):
         SuspendedState: Any | None = None,
         Tags: dict[str, str] | None = None,
     ) -> dict[str, Any]:
-        """Register a cluster or change its range. The readers of an active cluster are adjusted to it."""
-        del RoleARN  # Aurora has a service-linked role, which is used whatever is given (FACTS 6.13).
+        """Register a cluster or change its capacity range. An available cluster is scaled into the range."""
+        del RoleARN  # Aurora always uses its service-linked role (FACTS 6.13).
         region = self.region
-        resource = documents.checked_resource(ServiceNamespace, ResourceId, ScalableDimension)
+        resource_id = validation.normalize_resource_id(ServiceNamespace, ResourceId, ScalableDimension)
         with region.store.transaction():
-            cluster = documents.cluster_of(region, resource)
+            cluster = documents.find_target_cluster(region, resource_id)
             if cluster is None:
-                raise documents.invalid(f"DB cluster does not exist: {resource}")
-            target = region.store.get(documents.TARGET, resource)
-            before: Any = target or {}
-            minimum, maximum = documents.check_capacity(
-                before.get("MinCapacity") if MinCapacity is None else MinCapacity,
-                before.get("MaxCapacity") if MaxCapacity is None else MaxCapacity,
+                raise validation.validation_error(f"DB cluster does not exist: {resource_id}")
+            target = region.store.get(documents.TARGET, resource_id)
+            current: Any = target or {}
+            minimum, maximum = validation.validate_capacity_range(
+                current.get("MinCapacity") if MinCapacity is None else MinCapacity,
+                current.get("MaxCapacity") if MaxCapacity is None else MaxCapacity,
             )
             if target is None:
-                target = documents.new_target(region, resource, minimum, maximum)
-                target["_lab"]["tags"] = documents.checked_tags(target["ScalableTargetARN"], Tags or {})
+                target = documents.build_target(region, resource_id, minimum, maximum)
+                target["_lab"]["tags"] = validation.validate_target_tags(
+                    target["ScalableTargetARN"], Tags or {}
+                )
             elif Tags:
-                raise documents.invalid(
+                raise validation.validation_error(
                     "A scalable target that is registered already is tagged with TagResource."
                 )
             target.update({"MinCapacity": minimum, "MaxCapacity": maximum})
             if SuspendedState:
                 target["SuspendedState"].update(SuspendedState)
-            region.store.put(documents.TARGET, resource, target)
-            adjust(region, target, cluster)
-        region.part(ReaderScaling).wake()
+            region.store.put(documents.TARGET, resource_id, target)
+            enforce_capacity_range(region, target, cluster)
+        region.component(AutoScalingController).wake()
         return {"ScalableTargetARN": target["ScalableTargetARN"]}
 
     def describe_scalable_targets(
@@ -69,17 +72,17 @@ class ScalingProvider(Actions):
         ResourceIds: Sequence[str] | None = None,
         ScalableDimension: str | None = None,
     ) -> dict[str, Any]:
-        found = self._of(documents.TARGET, ServiceNamespace, ResourceIds, ScalableDimension)
-        return {"ScalableTargets": [public(item) for item in found]}
+        targets = self._list_documents(documents.TARGET, ServiceNamespace, ResourceIds, ScalableDimension)
+        return {"ScalableTargets": [public_fields(item) for item in targets]}
 
     def deregister_scalable_target(
         self, *, ServiceNamespace: str, ResourceId: str, ScalableDimension: str
     ) -> dict[str, Any]:
-        """Remove a target with its policies and alarms. The readers that it created stay."""
-        resource = documents.checked_resource(ServiceNamespace, ResourceId, ScalableDimension)
+        """Remove a target with its policies and alarms. The readers that it created are kept."""
+        resource_id = validation.normalize_resource_id(ServiceNamespace, ResourceId, ScalableDimension)
         with self.region.store.transaction():
-            self._target(resource)
-            documents.remove_target(self.region, resource)
+            self._get_target(resource_id)
+            documents.remove_target(self.region, resource_id)
         return {}
 
     def put_scaling_policy(
@@ -96,42 +99,44 @@ class ScalingProvider(Actions):
     ) -> dict[str, Any]:
         """Create a target tracking policy with its two alarms, or change its configuration."""
         region = self.region
-        resource = documents.checked_resource(ServiceNamespace, ResourceId, ScalableDimension)
+        resource_id = validation.normalize_resource_id(ServiceNamespace, ResourceId, ScalableDimension)
         with region.store.transaction():
-            self._target(resource)
-            policy = region.store.get(documents.POLICY, documents.policy_id(resource, PolicyName))
-            # Parameters that are missing stay the same.
-            kept: Any = policy or {}
-            configuration = documents.checked_configuration(
-                resource,
-                PolicyType or kept.get("PolicyType"),
-                TargetTrackingScalingPolicyConfiguration or kept.get(CONFIGURATION),
-                step=StepScalingPolicyConfiguration is not None,
-                predictive=PredictiveScalingPolicyConfiguration is not None,
+            self._get_target(resource_id)
+            policy = region.store.get(documents.POLICY, documents.policy_store_key(resource_id, PolicyName))
+            # Omitted parameters keep their values.
+            current: Any = policy or {}
+            configuration = validation.validate_policy_configuration(
+                resource_id,
+                PolicyType or current.get("PolicyType"),
+                TargetTrackingScalingPolicyConfiguration or current.get(CONFIGURATION_FIELD),
+                has_step_config=StepScalingPolicyConfiguration is not None,
+                has_predictive_config=PredictiveScalingPolicyConfiguration is not None,
             )
             metric = documents.tracked_metric(configuration)
-            others = [
-                item for item in documents.policies_of(region, resource) if item["PolicyName"] != PolicyName
+            other_policies = [
+                item
+                for item in documents.list_policies(region, resource_id)
+                if item["PolicyName"] != PolicyName
             ]
-            if any(_metric_of(item) == metric for item in others):
-                raise documents.invalid(
+            if any(_policy_metric(item) == metric for item in other_policies):
+                raise validation.validation_error(
                     "Only one TargetTrackingScaling policy for a given metric specification is allowed."
                 )
-            if policy is None and len(others) >= MOST_POLICIES:
+            if policy is None and len(other_policies) >= MAX_POLICIES_PER_TARGET:
                 raise aws_error(
                     "LimitExceededException",
-                    f"A scalable target can have at most {MOST_POLICIES} scaling policies.",
-                    documents.SERVICE,
+                    f"A scalable target can have at most {MAX_POLICIES_PER_TARGET} scaling policies.",
+                    validation.SERVICE,
                 )
-            if policy is None or _metric_of(policy) != metric:
-                # Measurements of another metric say nothing about this one.
-                same = picked(kept, ("PolicyARN", "CreationTime"))
-                policy = documents.new_policy(region, resource, PolicyName)
-                policy.update(same)
+            if policy is None or _policy_metric(policy) != metric:
+                # Start without datapoints, because those of another metric don't apply.
+                identity = pick_fields(current, ("PolicyARN", "CreationTime"))
+                policy = documents.build_policy(region, resource_id, PolicyName)
+                policy.update(identity)
             policy["TargetTrackingScalingPolicyConfiguration"] = configuration
-            documents.put_policy(region, policy)
-        region.part(ReaderScaling).wake()
-        return {"PolicyARN": policy["PolicyARN"], "Alarms": documents.alarms_of(region, policy)}
+            documents.store_policy(region, policy)
+        region.component(AutoScalingController).wake()
+        return {"PolicyARN": policy["PolicyARN"], "Alarms": documents.format_policy_alarms(region, policy)}
 
     def describe_scaling_policies(
         self,
@@ -141,13 +146,15 @@ class ScalingProvider(Actions):
         ResourceId: str | None = None,
         ScalableDimension: str | None = None,
     ) -> dict[str, Any]:
-        resources = None if ResourceId is None else [ResourceId]
-        found = [
-            {**public(item), "Alarms": documents.alarms_of(self.region, item)}
-            for item in self._of(documents.POLICY, ServiceNamespace, resources, ScalableDimension)
+        resource_ids = None if ResourceId is None else [ResourceId]
+        policies = [
+            {**public_fields(item), "Alarms": documents.format_policy_alarms(self.region, item)}
+            for item in self._list_documents(
+                documents.POLICY, ServiceNamespace, resource_ids, ScalableDimension
+            )
             if not PolicyNames or item["PolicyName"] in PolicyNames
         ]
-        return {"ScalingPolicies": found}
+        return {"ScalingPolicies": policies}
 
     def describe_scheduled_actions(
         self,
@@ -157,22 +164,22 @@ class ScalingProvider(Actions):
         ResourceId: str | None = None,
         ScalableDimension: str | None = None,
     ) -> dict[str, Any]:
-        """There are no scheduled actions here."""
+        """Return an empty list: the lab has no scheduled actions."""
         del ScheduledActionNames
-        documents.check_namespace(ServiceNamespace)
-        documents.check_filter(ResourceId, ScalableDimension)
+        validation.validate_namespace(ServiceNamespace)
+        validation.validate_dimension_filter(ResourceId, ScalableDimension)
         return {"ScheduledActions": []}
 
     def delete_scaling_policy(
         self, *, PolicyName: str, ServiceNamespace: str, ResourceId: str, ScalableDimension: str
     ) -> dict[str, Any]:
         store = self.region.store
-        resource = documents.checked_resource(ServiceNamespace, ResourceId, ScalableDimension)
+        resource_id = validation.normalize_resource_id(ServiceNamespace, ResourceId, ScalableDimension)
         with store.transaction():
-            identifier = documents.policy_id(resource, PolicyName)
+            identifier = documents.policy_store_key(resource_id, PolicyName)
             if store.get(documents.POLICY, identifier) is None:
-                raise documents.not_found(
-                    f"No scaling policy found for service namespace: {ServiceNamespace}, resource ID: {resource}, "
+                raise validation.not_found_error(
+                    f"No scaling policy found for service namespace: {ServiceNamespace}, resource ID: {resource_id}, "
                     f"scalable dimension: {ScalableDimension}, policy name: {PolicyName}"
                 )
             store.delete(documents.POLICY, identifier)
@@ -186,61 +193,68 @@ class ScalingProvider(Actions):
         ScalableDimension: str | None = None,
         IncludeNotScaledActivities: bool = False,
     ) -> dict[str, Any]:
-        """The activities, the newest first; on request also those that didn't scale, with the reasons."""
-        resources = None if ResourceId is None else [ResourceId]
-        found = [
+        """List activities, newest first. On request, include those that did not scale, with the reasons."""
+        resource_ids = None if ResourceId is None else [ResourceId]
+        activities = [
             item
-            for item in self._of(documents.ACTIVITY, ServiceNamespace, resources, ScalableDimension)
+            for item in self._list_documents(
+                documents.ACTIVITY, ServiceNamespace, resource_ids, ScalableDimension
+            )
             if IncludeNotScaledActivities or "NotScaledReasons" not in item
         ]
-        return {"ScalingActivities": [public(item) for item in documents.newest_first(found)]}
+        return {
+            "ScalingActivities": [public_fields(item) for item in documents.sort_newest_first(activities)]
+        }
 
     def list_tags_for_resource(self, *, ResourceARN: str) -> dict[str, Any]:
-        return {"Tags": self._by_arn(ResourceARN)["_lab"]["tags"]}
+        return {"Tags": self._get_target_by_arn(ResourceARN)["_lab"]["tags"]}
 
     def tag_resource(self, *, ResourceARN: str, Tags: dict[str, str]) -> dict[str, Any]:
         """Add or change a target's tags."""
         with self.region.store.transaction():
-            target = self._by_arn(ResourceARN)
-            target["_lab"]["tags"] = documents.checked_tags(ResourceARN, {**target["_lab"]["tags"], **Tags})
+            target = self._get_target_by_arn(ResourceARN)
+            target["_lab"]["tags"] = validation.validate_target_tags(
+                ResourceARN, {**target["_lab"]["tags"], **Tags}
+            )
             self.region.store.put(documents.TARGET, target["ResourceId"], target)
         return {}
 
     def untag_resource(self, *, ResourceARN: str, TagKeys: Sequence[str]) -> dict[str, Any]:
         """Remove a target's tags; unknown keys are ignored."""
         with self.region.store.transaction():
-            target = self._by_arn(ResourceARN)
+            target = self._get_target_by_arn(ResourceARN)
             for key in TagKeys:
                 target["_lab"]["tags"].pop(key, None)
             self.region.store.put(documents.TARGET, target["ResourceId"], target)
         return {}
 
-    def _of(
-        self, kind: Kind[Any], namespace: str, resources: Sequence[str] | None, dimension: str | None
+    def _list_documents(
+        self, kind: Kind[Any], namespace: str, resource_ids: Sequence[str] | None, dimension: str | None
     ) -> list[Any]:
-        """The documents of a kind: all, or those of some resources. Raises ValidationException."""
-        documents.check_namespace(namespace)
-        documents.check_filter(resources, dimension)
-        wanted = {each.lower() for each in resources or ()}
+        """Return the documents of a kind, optionally only those of some resources. Raises ValidationException."""
+        validation.validate_namespace(namespace)
+        validation.validate_dimension_filter(resource_ids, dimension)
+        normalized_ids = {resource_id.lower() for resource_id in resource_ids or ()}
         return [
             item
             for item in self.region.store.all(kind)
-            if (not wanted or item["ResourceId"] in wanted) and dimension in (None, item["ScalableDimension"])
+            if (not normalized_ids or item["ResourceId"] in normalized_ids)
+            and dimension in (None, item["ScalableDimension"])
         ]
 
-    def _target(self, resource: str) -> Target:
-        target = self.region.store.get(documents.TARGET, resource)
+    def _get_target(self, resource_id: str) -> Target:
+        target = self.region.store.get(documents.TARGET, resource_id)
         if target is None:
-            raise documents.no_target(resource)
+            raise validation.unregistered_target_error(resource_id)
         return target
 
-    def _by_arn(self, arn: str) -> Target:
+    def _get_target_by_arn(self, arn: str) -> Target:
         for target in self.region.store.all(documents.TARGET):
             if target["ScalableTargetARN"] == arn:
                 return target
         message = f"There is no scalable target {arn}."
-        raise aws_error("ResourceNotFoundException", message, documents.SERVICE, ResourceName=arn)
+        raise aws_error("ResourceNotFoundException", message, validation.SERVICE, ResourceName=arn)
 
 
-def _metric_of(policy: Policy) -> tuple[str, str, str | None]:
+def _policy_metric(policy: Policy) -> tuple[str, str, str | None]:
     return documents.tracked_metric(policy["TargetTrackingScalingPolicyConfiguration"])

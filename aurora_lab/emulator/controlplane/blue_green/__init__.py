@@ -1,1 +1,1 @@
-"""Blue/green deployments: a copy of a cluster follows it, is changed, and takes its place (FACTS 16.10)."""
+"""Blue/green deployments: a clone replicates a cluster, is changed, and then replaces it (FACTS 16.10)."""

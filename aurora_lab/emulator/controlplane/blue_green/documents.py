@@ -1,27 +1,28 @@
-"""Blue/green deployments as documents: the one stored for a new one, and what the API shows of it."""
+"""Builds and looks up the documents of blue/green deployments, and formats them for API responses."""
 
 from __future__ import annotations
 
 from typing import Any
 
-from aurora_lab.emulator.controlplane.metadata.tags import tags_of
+from aurora_lab.emulator.controlplane.metadata.tags import list_tags
 from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, Cluster, find_cluster
-from aurora_lab.emulator.controlplane.state.common import find, public
+from aurora_lab.emulator.controlplane.state.common import public_fields, require_document
 from aurora_lab.emulator.controlplane.state.deployments import BLUE_GREEN, Deployment
-from aurora_lab.emulator.controlplane.state.region_state import LOWER, RegionState, random_id
-from aurora_lab.emulator.controlplane.store import Document, thawed
+from aurora_lab.emulator.controlplane.state.identity import LOWERCASE_ALNUM, random_id
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import Document, mutable_copy
 
-REPLICA, UPGRADE, INSTANCES = (
+CLONE_TASK, UPGRADE_TASK, INSTANCES_TASK = (
     "CREATING_READ_REPLICA_OF_SOURCE",
     "DB_ENGINE_VERSION_UPGRADE",
     "CREATE_DB_INSTANCES_FOR_CLUSTER",
 )
-"""The tasks, by AWS's names, in their order."""
+"""AWS's names for the provisioning tasks, in the order in which they run."""
 
 
-def new_deployment(region: RegionState, name: str, blue: Cluster, wanted: Document) -> Deployment:
-    version = wanted["EngineVersion"]
-    tasks = [REPLICA, *([UPGRADE] if version != blue["EngineVersion"] else []), INSTANCES]
+def build_deployment(region: RegionState, name: str, blue: Cluster, target: Document) -> Deployment:
+    version = target["EngineVersion"]
+    tasks = [CLONE_TASK, *([UPGRADE_TASK] if version != blue["EngineVersion"] else []), INSTANCES_TASK]
     return {
         "BlueGreenDeploymentIdentifier": f"bgd-{random_id(16).lower()}",
         "BlueGreenDeploymentName": name,
@@ -32,14 +33,14 @@ def new_deployment(region: RegionState, name: str, blue: Cluster, wanted: Docume
             "blue": blue["DbClusterResourceId"],
             "green": None,
             "pairs": {},
-            "suffix": f"green-{random_id(6, LOWER)}",
-            "wanted": wanted,
+            "suffix": f"green-{random_id(6, LOWERCASE_ALNUM)}",
+            "wanted": target,
         },
     }
 
 
-def show(region: RegionState, deployment: Deployment) -> dict[str, Any]:
-    """A deployment in the API's format, with its members' present names."""
+def format_deployment(region: RegionState, deployment: Deployment) -> dict[str, Any]:
+    """Return a deployment in the API's format, with the current ARNs of its members."""
     private, status = deployment["_lab"], deployment["Status"]
     clusters = {item["DbClusterResourceId"]: item["DBClusterArn"] for item in region.store.all(CLUSTER)}
     instances = {item["DbiResourceId"]: item["DBInstanceArn"] for item in region.store.all(INSTANCE)}
@@ -48,49 +49,52 @@ def show(region: RegionState, deployment: Deployment) -> dict[str, Any]:
     for blue, green in {private["blue"]: private["green"], **private["pairs"]}.items():
         source, target = arns.get(blue), arns.get(green or "")
         missing = "MISSING_SOURCE" if source is None else "MISSING_TARGET" if green and not target else None
-        found = {"SourceMember": source, "TargetMember": target, "Status": missing or _of_member(status)}
-        details.append({name: value for name, value in found.items() if value})
+        detail = {"SourceMember": source, "TargetMember": target, "Status": missing or _member_status(status)}
+        details.append({name: value for name, value in detail.items() if value})
     members = {"Source": arns.get(private["blue"]), "Target": arns.get(private["green"] or "")}
     return {
-        **public(deployment),
+        **public_fields(deployment),
         **{name: arn for name, arn in members.items() if arn},
         "SwitchoverDetails": details,
-        "TagList": tags_of(region, arn_of(region, deployment)),
+        "TagList": list_tags(region, deployment_arn(region, deployment)),
     }
 
 
-def arn_of(region: RegionState, deployment: Deployment) -> str:
-    return region.arn("deployment", id_of(deployment))
+def deployment_arn(region: RegionState, deployment: Deployment) -> str:
+    return region.arn("deployment", deployment_id(deployment))
 
 
 def get_deployment(region: RegionState, identifier: str) -> Deployment:
     message = f"Blue/green deployment {identifier} not found."
-    return find(region.store, BLUE_GREEN, identifier, "BlueGreenDeploymentNotFoundFault", message)
+    return require_document(region.store, BLUE_GREEN, identifier, "BlueGreenDeploymentNotFoundFault", message)
 
 
-def cluster_of(region: RegionState, resource: str | None) -> Cluster | None:
-    found: Cluster | None = thawed(find_cluster(region.store, resource))
-    return found
+def load_cluster(region: RegionState, resource_id: str | None) -> Cluster | None:
+    """Return a mutable copy of the cluster with this resource id, or None."""
+    cluster: Cluster | None = mutable_copy(find_cluster(region.store, resource_id))
+    return cluster
 
 
-def clusters_of(region: RegionState, deployment: Deployment) -> tuple[Cluster | None, Cluster | None]:
-    """The blue cluster and the green one, as far as they are there."""
+def blue_and_green_clusters(
+    region: RegionState, deployment: Deployment
+) -> tuple[Cluster | None, Cluster | None]:
+    """Return the blue cluster and the green one, with None for one that doesn't exist."""
     private = deployment["_lab"]
-    return cluster_of(region, private["blue"]), cluster_of(region, private["green"])
+    return load_cluster(region, private["blue"]), load_cluster(region, private["green"])
 
 
-def names_of(region: RegionState, deployment: Deployment) -> dict[str, str]:
-    """The clusters' names, for events."""
-    blue, green = clusters_of(region, deployment)
+def cluster_names(region: RegionState, deployment: Deployment) -> dict[str, str]:
+    """Return the identifiers of the blue and the green cluster, for event messages."""
+    blue, green = blue_and_green_clusters(region, deployment)
     return {
         "blue": blue["DBClusterIdentifier"] if blue else "?",
         "green": green["DBClusterIdentifier"] if green else "?",
     }
 
 
-def id_of(deployment: Deployment) -> str:
+def deployment_id(deployment: Deployment) -> str:
     return deployment["BlueGreenDeploymentIdentifier"]
 
 
-def _of_member(status: str) -> str:
-    return status if status.startswith(("SWITCHOVER", "PROVISIONING")) else "AVAILABLE"
+def _member_status(deployment_status: str) -> str:
+    return deployment_status if deployment_status.startswith(("SWITCHOVER", "PROVISIONING")) else "AVAILABLE"

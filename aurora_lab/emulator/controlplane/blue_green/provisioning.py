@@ -1,11 +1,11 @@
-"""The creation of a green environment: a clone, upgraded if requested, which then follows the blue cluster.
+"""Provisions the green environment: a clone, upgraded on request, that replicates from the blue cluster.
 
-    task                              what is done
-    CREATING_READ_REPLICA_OF_SOURCE   the blue cluster keeps its log from now on; it is cloned, with a writer
-    DB_ENGINE_VERSION_UPGRADE         the clone is upgraded, while nobody waits for it
-    CREATE_DB_INSTANCES_FOR_CLUSTER   the clone follows, and gets a reader for each that the blue cluster has
+    task                              action
+    CREATING_READ_REPLICA_OF_SOURCE   make the blue cluster retain its WAL, then clone it with a writer
+    DB_ENGINE_VERSION_UPGRADE         upgrade the clone while no client depends on it
+    CREATE_DB_INSTANCES_FOR_CLUSTER   start replication, and add a reader for each blue reader
 
-Each function does the next step of its task, and returns whether the task is done.
+Each task's function runs the next step and returns whether the task is complete.
 """
 
 from __future__ import annotations
@@ -15,220 +15,31 @@ from functools import partial
 from typing import Any, Final
 
 from aurora_lab.emulator.controlplane.blue_green.documents import (
-    INSTANCES,
-    REPLICA,
-    UPGRADE,
-    cluster_of,
-    id_of,
+    CLONE_TASK,
+    INSTANCES_TASK,
+    UPGRADE_TASK,
+    deployment_id,
+    load_cluster,
 )
 from aurora_lab.emulator.controlplane.clusters.actions import ClusterActions
-from aurora_lab.emulator.controlplane.clusters.documents import members
+from aurora_lab.emulator.controlplane.clusters.controller import get_cluster_controller
+from aurora_lab.emulator.controlplane.clusters.documents import load_instances
 from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions
 from aurora_lab.emulator.controlplane.clusters.restores import CLONE, RestoreActions
-from aurora_lab.emulator.controlplane.clusters.worker import worker_of
-from aurora_lab.emulator.controlplane.metadata.tags import remove_tags, tags_at_creation, tags_of
+from aurora_lab.emulator.controlplane.metadata.tags import delete_all_tags, list_tags, store_initial_tags
 from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, Cluster, Instance
-from aurora_lab.emulator.controlplane.state import subscriptions
+from aurora_lab.emulator.controlplane.state import logical_replication as subscriptions
 from aurora_lab.emulator.controlplane.state.deployments import BLUE_GREEN, Deployment
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.store import picked
-from aurora_lab.emulator.dataplane import logical_replication
+from aurora_lab.emulator.controlplane.store import pick_fields
+from aurora_lab.emulator.dataplane import logical_replication as logical_copy
 from aurora_lab.emulator.dataplane.logical_replication import LogicalReplication
 from aurora_lab.emulator.dataplane.postgresql_plane import as_postgresql_plane
 from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
 
-GIVEN_UP = ("failed", "incompatible-restore")
+FAILED_STATUSES = ("failed", "incompatible-restore")
 
-
-class NotProvisionedError(Exception):
-    """The green environment can't be created. The message says why."""
-
-
-class Api(RestoreActions, ClusterActions, InstanceActions):
-    """The API operations on clusters that a user would call for the same purpose."""
-
-
-def begin(region: RegionState, deployment: Deployment, blue: Cluster) -> bool:
-    """Create the clone and its writer."""
-    private, api = deployment["_lab"], Api(region)
-    green = cluster_of(region, private["green"])
-    if green is None and private["green"] is not None:
-        raise NotProvisionedError("the green cluster was deleted")
-    if green is None:
-        source = copy_of(region, deployment, blue, blue)
-        if others := source.foreign_slots_and_subscriptions():
-            raise NotProvisionedError(
-                f"the blue cluster takes part in other logical replication ({', '.join(others)}): drop that first"
-            )
-        if (databases := source.publish()) > subscriptions.MOST:
-            source.unpublish()
-            raise NotProvisionedError(
-                f"the blue cluster has {databases} databases, and this region replicates {subscriptions.MOST} at most"
-            )
-        marks = source.unreplicated_fingerprints()
-        name = f"{blue['DBClusterIdentifier']}-{private['suffix']}"
-        if region.store.get(CLUSTER, name) is None:
-            api.restore_db_cluster_to_point_in_time(
-                DBClusterIdentifier=name,
-                SourceDBClusterIdentifier=blue["DBClusterIdentifier"],
-                RestoreType=CLONE,
-                **_settings(deployment, blue),
-            )
-        made = region.update(CLUSTER, name, lambda item: take_over(item, blue, databases))
-        assert made is not None, "it has just been made"
-        copy_tags(region, blue["DBClusterArn"], made["DBClusterArn"])
-        note(region, deployment, green=made["DbClusterResourceId"], marks=marks)
-        return False
-    if green["Status"] in GIVEN_UP:
-        raise NotProvisionedError(
-            f"the blue cluster could not be cloned: the events of {green['DBClusterIdentifier']} say why"
-        )
-    if green["Status"] != "available":
-        return False
-    writer = blue["_lab"]["writer"]
-    if not members(region, green):
-        _add(region, deployment, green, [item for item in members(region, blue) if _name(item) == writer])
-    if not _all_available(region, green):
-        return False
-    if "position" not in private:
-        copy = copy_of(region, deployment, blue, green)
-        copy.drop_target_grant_warnings()
-        position = copy.clone_lsn()
-        note(region, deployment, position=position)
-    return True
-
-
-def upgrade(region: RegionState, deployment: Deployment, _blue: Cluster) -> bool:
-    """Upgrade the clone. Raises NotProvisionedError if that fails."""
-    private = deployment["_lab"]
-    green, wanted = cluster_of(region, private["green"]), private["wanted"]
-    if green is None:
-        raise NotProvisionedError("the green cluster was deleted")
-    if green["Status"] != "available" or not _all_available(region, green):
-        return False
-    if green["EngineVersion"] == wanted["EngineVersion"]:
-        return True
-    if private.get("upgrading"):
-        raise NotProvisionedError(
-            f"the green cluster could not be upgraded to {wanted['EngineVersion']}: the events of "
-            f"{green['DBClusterIdentifier']} say why"
-        )
-    asked = {name: value for name, value in wanted["groups"].items() if value is not None}
-    Api(region).modify_db_cluster(
-        DBClusterIdentifier=green["DBClusterIdentifier"],
-        ApplyImmediately=True,
-        **{**asked, "EngineVersion": wanted["EngineVersion"]},
-    )
-    note(region, deployment, upgrading=True)
-    return False
-
-
-def complete(region: RegionState, deployment: Deployment, blue: Cluster) -> bool:
-    """Start the replication, and create all instances."""
-    private = deployment["_lab"]
-    green = cluster_of(region, private["green"])
-    if green is None:
-        raise NotProvisionedError("the green cluster was deleted")
-    if not _all_available(region, green):
-        return False
-    if not private.get("follows_blue"):
-        copy_of(region, deployment, blue, green).subscribe(private["position"])
-        logical_replication.set_read_only(*writer_of(region, green), True)
-        note(region, deployment, follows_blue=True)
-    missing = [item for item in members(region, blue) if private["pairs"].get(item["DbiResourceId"]) is None]
-    if missing:
-        _add(region, deployment, green, missing)
-    return not missing
-
-
-TASKS: Final[Mapping[str, Callable[[RegionState, Deployment, Cluster], bool]]] = {
-    REPLICA: begin,
-    UPGRADE: upgrade,
-    INSTANCES: complete,
-}
-
-
-def copy_of(region: RegionState, deployment: Deployment, blue: Cluster, green: Cluster) -> LogicalReplication:
-    """The replication between the two clusters. Raises ClusterError if one has no writer."""
-    name = id_of(deployment).replace("-", "_")
-    return LogicalReplication(name, *writer_of(region, blue), *writer_of(region, green))
-
-
-def writer_of(region: RegionState, cluster: Cluster) -> tuple[PostgreSqlServers, str]:
-    """The servers of a cluster, and the name that its writer has there."""
-    worker = worker_of(region, cluster)
-    writer = worker.writer(cluster)
-    assert writer is not None, "a cluster in a deployment has an instance"
-    return as_postgresql_plane(worker.plane).servers, writer["DbiResourceId"].lower()
-
-
-def note(region: RegionState, deployment: Deployment, **private: Any) -> None:
-    """Set some of the lab's own fields of a deployment."""
-    deployment["_lab"].update(private)  # type: ignore[typeddict-item]  # its own fields
-    region.update(BLUE_GREEN, id_of(deployment), lambda item: item["_lab"].update(private))  # type: ignore[typeddict-item]
-
-
-def _settings(deployment: Deployment, blue: Cluster) -> dict[str, Any]:
-    """Settings of the blue cluster that a restore would not copy to the clone."""
-    wanted = deployment["_lab"]["wanted"]
-    same = wanted["EngineVersion"] == blue["EngineVersion"]
-    group = wanted["groups"]["DBClusterParameterGroupName"] if same else None
-    found = {
-        "DBClusterParameterGroupName": group or blue["DBClusterParameterGroup"],
-        "DBSubnetGroupName": blue["DBSubnetGroup"],
-        "Port": blue["Port"],
-        "VpcSecurityGroupIds": [item["VpcSecurityGroupId"] for item in blue["VpcSecurityGroups"]],
-        "ServerlessV2ScalingConfiguration": blue.get("ServerlessV2ScalingConfiguration"),
-        "EnableIAMDatabaseAuthentication": blue["IAMDatabaseAuthenticationEnabled"],
-        "DeletionProtection": blue["DeletionProtection"],
-        "PreferredMaintenanceWindow": blue["PreferredMaintenanceWindow"],
-    }
-    return {name: value for name, value in found.items() if value}
-
-
-def _add(region: RegionState, deployment: Deployment, green: Cluster, like: list[Instance]) -> None:
-    """Add an instance to the green cluster for each of the instances in `like`."""
-    private, api = deployment["_lab"], Api(region)
-    pairs = dict(private["pairs"])
-    for item in like:
-        name = f"{_name(item)}-{private['suffix']}"
-        group = item["DBParameterGroups"][0]["DBParameterGroupName"]
-        same = green["EngineVersion"] == item["EngineVersion"]
-        if region.store.get(INSTANCE, name) is None:
-            api.create_db_instance(
-                DBInstanceIdentifier=name,
-                DBInstanceClass=item["DBInstanceClass"],
-                Engine=item["Engine"],
-                DBClusterIdentifier=green["DBClusterIdentifier"],
-                PromotionTier=item["PromotionTier"],
-                AvailabilityZone=item["AvailabilityZone"],
-                DBParameterGroupName=group
-                if same
-                else private["wanted"]["groups"]["DBInstanceParameterGroupName"],
-            )
-        made = region.update(INSTANCE, name, partial(take_over_instance, source=item))
-        assert made is not None, "it has just been made"
-        copy_tags(region, item["DBInstanceArn"], made["DBInstanceArn"])
-        pairs[item["DbiResourceId"]] = made["DbiResourceId"]
-    note(region, deployment, pairs=pairs)
-
-
-def _all_available(region: RegionState, cluster: Cluster) -> bool:
-    """Whether all instances are available. Raises NotProvisionedError if one never will be."""
-    there = members(region, cluster)
-    for instance in there:
-        if instance["DBInstanceStatus"] in GIVEN_UP:
-            raise NotProvisionedError(f"{_name(instance)} could not be made: its events say why")
-    return bool(there) and all(item["DBInstanceStatus"] == "available" for item in there)
-
-
-def _name(instance: Instance) -> str:
-    return str(instance["DBInstanceIdentifier"])
-
-
-# Settings that a green cluster and its instances copy from the blue ones after their creation.
-
-_INSIGHTS: Final = (
+_MONITORING_FIELDS: Final = (
     "DatabaseInsightsMode",
     "MonitoringInterval",
     "MonitoringRoleArn",
@@ -236,8 +47,8 @@ _INSIGHTS: Final = (
     "PerformanceInsightsKMSKeyId",
     "PerformanceInsightsRetentionPeriod",
 )
-OF_CLUSTER: Final = (
-    *_INSIGHTS,
+COPIED_CLUSTER_FIELDS: Final = (
+    *_MONITORING_FIELDS,
     "AutoMinorVersionUpgrade",
     "BackupRetentionPeriod",
     "CopyTagsToSnapshot",
@@ -248,8 +59,9 @@ OF_CLUSTER: Final = (
     "PreferredBackupWindow",
     "StorageType",
 )
-OF_INSTANCE: Final = (
-    *_INSIGHTS,
+"""Settings that a green cluster copies from the blue one after it is created."""
+COPIED_INSTANCE_FIELDS: Final = (
+    *_MONITORING_FIELDS,
     "AutoMinorVersionUpgrade",
     "CACertificateIdentifier",
     "CertificateDetails",
@@ -259,21 +71,224 @@ OF_INSTANCE: Final = (
     "PubliclyAccessible",
     "StorageType",
 )
+"""Settings that a green instance copies from its blue counterpart after it is created."""
 
 
-def take_over(green: Cluster, blue: Cluster, databases: int) -> None:
-    """Give a new green cluster the blue one's settings, and workers to follow that many databases."""
-    green.update(picked(blue, OF_CLUSTER))
-    green["_lab"]["subscriptions"] = databases
+class ProvisioningError(Exception):
+    """The green environment can't be created. The message gives the reason."""
 
 
-def take_over_instance(green: Instance, source: Instance) -> None:
-    """Give a new green instance the settings of its blue counterpart."""
-    green.update(picked(source, OF_INSTANCE))
+class ClusterApi(RestoreActions, ClusterActions, InstanceActions):
+    """The API actions on clusters and instances, which provisioning calls just as a user would."""
 
 
-def copy_tags(region: RegionState, source: str, target: str) -> None:
-    """Replace all tags of a resource by those of another one, by their ARNs."""
+def create_green_cluster(region: RegionState, deployment: Deployment, blue: Cluster) -> bool:
+    """Clone the blue cluster and create the clone's writer."""
+    private, api = deployment["_lab"], ClusterApi(region)
+    green = load_cluster(region, private["green"])
+    if green is None and private["green"] is not None:
+        raise ProvisioningError("the green cluster was deleted")
+    if green is None:
+        source = logical_replication(region, deployment, blue, blue)
+        if other_replication := source.foreign_slots_and_subscriptions():
+            raise ProvisioningError(
+                f"the blue cluster takes part in other logical replication ({', '.join(other_replication)}): "
+                "drop that first"
+            )
+        if (databases := source.publish()) > subscriptions.MAX_SUBSCRIPTIONS:
+            source.unpublish()
+            raise ProvisioningError(
+                f"the blue cluster has {databases} databases, and this region replicates "
+                f"{subscriptions.MAX_SUBSCRIPTIONS} at most"
+            )
+        fingerprints = source.unreplicated_fingerprints()
+        name = f"{blue['DBClusterIdentifier']}-{private['suffix']}"
+        if region.store.get(CLUSTER, name) is None:
+            api.restore_db_cluster_to_point_in_time(
+                DBClusterIdentifier=name,
+                SourceDBClusterIdentifier=blue["DBClusterIdentifier"],
+                RestoreType=CLONE,
+                **_clone_params(deployment, blue),
+            )
+        clone = region.update_document(
+            CLUSTER, name, lambda item: copy_cluster_settings(item, blue, databases)
+        )
+        assert clone is not None, "the cluster was just created"
+        copy_tags(region, blue["DBClusterArn"], clone["DBClusterArn"])
+        update_private_fields(region, deployment, green=clone["DbClusterResourceId"], marks=fingerprints)
+        return False
+    if green["Status"] in FAILED_STATUSES:
+        raise ProvisioningError(
+            f"the blue cluster could not be cloned: the events of {green['DBClusterIdentifier']} say why"
+        )
+    if green["Status"] != "available":
+        return False
+    writer = blue["_lab"]["writer"]
+    if not load_instances(region, green):
+        _add_green_instances(
+            region,
+            deployment,
+            green,
+            [item for item in load_instances(region, blue) if _instance_name(item) == writer],
+        )
+    if not _all_instances_available(region, green):
+        return False
+    if "position" not in private:
+        replication = logical_replication(region, deployment, blue, green)
+        replication.drop_target_grant_warnings()
+        position = replication.clone_lsn()
+        update_private_fields(region, deployment, position=position)
+    return True
+
+
+def upgrade_green_cluster(region: RegionState, deployment: Deployment, _blue: Cluster) -> bool:
+    """Upgrade the clone to the target version. Raises ProvisioningError if that fails."""
+    private = deployment["_lab"]
+    green, target = load_cluster(region, private["green"]), private["wanted"]
+    if green is None:
+        raise ProvisioningError("the green cluster was deleted")
+    if green["Status"] != "available" or not _all_instances_available(region, green):
+        return False
+    if green["EngineVersion"] == target["EngineVersion"]:
+        return True
+    if private.get("upgrading"):
+        raise ProvisioningError(
+            f"the green cluster could not be upgraded to {target['EngineVersion']}: the events of "
+            f"{green['DBClusterIdentifier']} say why"
+        )
+    params = {name: value for name, value in target["groups"].items() if value is not None}
+    ClusterApi(region).modify_db_cluster(
+        DBClusterIdentifier=green["DBClusterIdentifier"],
+        ApplyImmediately=True,
+        **{**params, "EngineVersion": target["EngineVersion"]},
+    )
+    update_private_fields(region, deployment, upgrading=True)
+    return False
+
+
+def replicate_and_add_readers(region: RegionState, deployment: Deployment, blue: Cluster) -> bool:
+    """Start logical replication, and create the remaining green instances."""
+    private = deployment["_lab"]
+    green = load_cluster(region, private["green"])
+    if green is None:
+        raise ProvisioningError("the green cluster was deleted")
+    if not _all_instances_available(region, green):
+        return False
+    if not private.get("follows_blue"):
+        logical_replication(region, deployment, blue, green).subscribe(private["position"])
+        logical_copy.set_read_only(*writer_server(region, green), True)
+        update_private_fields(region, deployment, follows_blue=True)
+    missing = [
+        item for item in load_instances(region, blue) if private["pairs"].get(item["DbiResourceId"]) is None
+    ]
+    if missing:
+        _add_green_instances(region, deployment, green, missing)
+    return not missing
+
+
+TASK_FUNCTIONS: Final[Mapping[str, Callable[[RegionState, Deployment, Cluster], bool]]] = {
+    CLONE_TASK: create_green_cluster,
+    UPGRADE_TASK: upgrade_green_cluster,
+    INSTANCES_TASK: replicate_and_add_readers,
+}
+
+
+def logical_replication(
+    region: RegionState, deployment: Deployment, blue: Cluster, green: Cluster
+) -> LogicalReplication:
+    """Return the logical replication from `blue` to `green`. Raises ClusterError if either has no writer."""
+    name = deployment_id(deployment).replace("-", "_")
+    return LogicalReplication(name, *writer_server(region, blue), *writer_server(region, green))
+
+
+def writer_server(region: RegionState, cluster: Cluster) -> tuple[PostgreSqlServers, str]:
+    """Return the cluster's servers and the name of its writer among them."""
+    controller = get_cluster_controller(region, cluster)
+    writer = controller.writer(cluster)
+    assert writer is not None, "a cluster in a deployment has an instance"
+    return as_postgresql_plane(controller.plane).servers, writer["DbiResourceId"].lower()
+
+
+def update_private_fields(region: RegionState, deployment: Deployment, **private: Any) -> None:
+    """Set fields under the deployment's `_lab` key, both in `deployment` and in the store."""
+    deployment["_lab"].update(private)  # type: ignore[typeddict-item]  # the keys are private fields
+    region.update_document(BLUE_GREEN, deployment_id(deployment), lambda item: item["_lab"].update(private))  # type: ignore[typeddict-item]
+
+
+def _clone_params(deployment: Deployment, blue: Cluster) -> dict[str, Any]:
+    """Return restore parameters for the blue cluster's settings that a clone would not inherit."""
+    target = deployment["_lab"]["wanted"]
+    same_version = target["EngineVersion"] == blue["EngineVersion"]
+    group = target["groups"]["DBClusterParameterGroupName"] if same_version else None
+    params = {
+        "DBClusterParameterGroupName": group or blue["DBClusterParameterGroup"],
+        "DBSubnetGroupName": blue["DBSubnetGroup"],
+        "Port": blue["Port"],
+        "VpcSecurityGroupIds": [item["VpcSecurityGroupId"] for item in blue["VpcSecurityGroups"]],
+        "ServerlessV2ScalingConfiguration": blue.get("ServerlessV2ScalingConfiguration"),
+        "EnableIAMDatabaseAuthentication": blue["IAMDatabaseAuthenticationEnabled"],
+        "DeletionProtection": blue["DeletionProtection"],
+        "PreferredMaintenanceWindow": blue["PreferredMaintenanceWindow"],
+    }
+    return {name: value for name, value in params.items() if value}
+
+
+def _add_green_instances(
+    region: RegionState, deployment: Deployment, green: Cluster, blue_instances: list[Instance]
+) -> None:
+    """Create a counterpart in the green cluster for each of `blue_instances`."""
+    private, api = deployment["_lab"], ClusterApi(region)
+    pairs = dict(private["pairs"])
+    for blue_instance in blue_instances:
+        name = f"{_instance_name(blue_instance)}-{private['suffix']}"
+        group = blue_instance["DBParameterGroups"][0]["DBParameterGroupName"]
+        same_version = green["EngineVersion"] == blue_instance["EngineVersion"]
+        if region.store.get(INSTANCE, name) is None:
+            api.create_db_instance(
+                DBInstanceIdentifier=name,
+                DBInstanceClass=blue_instance["DBInstanceClass"],
+                Engine=blue_instance["Engine"],
+                DBClusterIdentifier=green["DBClusterIdentifier"],
+                PromotionTier=blue_instance["PromotionTier"],
+                AvailabilityZone=blue_instance["AvailabilityZone"],
+                DBParameterGroupName=group
+                if same_version
+                else private["wanted"]["groups"]["DBInstanceParameterGroupName"],
+            )
+        green_instance = region.update_document(
+            INSTANCE, name, partial(copy_instance_settings, source=blue_instance)
+        )
+        assert green_instance is not None, "the instance was just created"
+        copy_tags(region, blue_instance["DBInstanceArn"], green_instance["DBInstanceArn"])
+        pairs[blue_instance["DbiResourceId"]] = green_instance["DbiResourceId"]
+    update_private_fields(region, deployment, pairs=pairs)
+
+
+def _all_instances_available(region: RegionState, cluster: Cluster) -> bool:
+    """Return whether the cluster has instances and all are available. Raise ProvisioningError if one has failed."""
+    instances = load_instances(region, cluster)
+    for instance in instances:
+        if instance["DBInstanceStatus"] in FAILED_STATUSES:
+            raise ProvisioningError(f"{_instance_name(instance)} could not be created: see its events")
+    return bool(instances) and all(item["DBInstanceStatus"] == "available" for item in instances)
+
+
+def _instance_name(instance: Instance) -> str:
+    return str(instance["DBInstanceIdentifier"])
+
+
+def copy_cluster_settings(green: Cluster, blue: Cluster, database_count: int) -> None:
+    """Copy the blue cluster's settings to a new green one, and reserve replication workers for each database."""
+    green.update(pick_fields(blue, COPIED_CLUSTER_FIELDS))
+    green["_lab"]["subscriptions"] = database_count
+
+
+def copy_instance_settings(green: Instance, source: Instance) -> None:
+    green.update(pick_fields(source, COPIED_INSTANCE_FIELDS))
+
+
+def copy_tags(region: RegionState, source_arn: str, target_arn: str) -> None:
+    """Replace all tags of the target resource with those of the source."""
     with region.store.transaction():
-        remove_tags(region, target)
-        tags_at_creation(region, target, tags_of(region, source))
+        delete_all_tags(region, target_arn)
+        store_initial_tags(region, target_arn, list_tags(region, source_arn))

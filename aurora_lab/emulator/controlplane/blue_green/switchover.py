@@ -1,13 +1,13 @@
-"""A switchover: the green cluster takes the blue one's place and names (FACTS 16.14, 16.15).
+"""Switchover: the green cluster takes over the blue cluster's role and names (FACTS 16.14, 16.15).
 
-    step      what is done                                                                     cancelable
-    guards    check that the green cluster is close behind, and that only replicated data changed    yes
-    fence     the names of both lead nowhere, all sessions end, and no new ones begin                yes
-    catch up  the green cluster confirms all log that the blue one has written                       yes
-    synced    sequences are carried over, and replication ends                                       no
-    renamed   in one transaction: the blue cluster is NAME-old1, the green one NAME                  no
+    step        action                                                                     cancelable
+    guardrails  check that replication lag is low, and that only replicated data changed   yes
+    fence       stop resolving both clusters' endpoints, end all sessions, refuse new ones yes
+    catch up    wait until the green cluster confirms all of the blue cluster's WAL        yes
+    synced      copy the sequences and end replication                                     no
+    renamed     in one transaction, rename blue to NAME-old1 and green to NAME             no
 
-Each step can be repeated: a killed region continues where it was. The fenced blue cluster's log has every
+Every step is idempotent, so a killed region resumes the switchover. The fenced blue cluster's WAL contains every
 acknowledged commit, and the green cluster has all of it before any client writes there.
 """
 
@@ -18,12 +18,22 @@ import time
 from collections.abc import Mapping
 from itertools import count
 
-from aurora_lab.emulator.controlplane.blue_green.documents import cluster_of, clusters_of, id_of, names_of
-from aurora_lab.emulator.controlplane.blue_green.provisioning import copy_of, copy_tags, note, writer_of
-from aurora_lab.emulator.controlplane.clusters.actions import rename
-from aurora_lab.emulator.controlplane.clusters.documents import members
-from aurora_lab.emulator.controlplane.clusters.instance_actions import apply_pending
-from aurora_lab.emulator.controlplane.clusters.worker import worker_of
+from aurora_lab.emulator.controlplane.blue_green.documents import (
+    blue_and_green_clusters,
+    cluster_names,
+    deployment_id,
+    load_cluster,
+)
+from aurora_lab.emulator.controlplane.blue_green.provisioning import (
+    copy_tags,
+    logical_replication,
+    update_private_fields,
+    writer_server,
+)
+from aurora_lab.emulator.controlplane.clusters.controller import get_cluster_controller
+from aurora_lab.emulator.controlplane.clusters.documents import load_instances
+from aurora_lab.emulator.controlplane.clusters.instance_actions import apply_pending_values
+from aurora_lab.emulator.controlplane.clusters.modification import rename_cluster
 from aurora_lab.emulator.controlplane.proxies.documents import put_proxy
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER,
@@ -31,204 +41,236 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     INSTANCE,
     PROXY,
     Cluster,
-    endpoints_of,
+    find_custom_endpoints,
 )
 from aurora_lab.emulator.controlplane.state.deployments import BLUE_GREEN, Deployment
-from aurora_lab.emulator.controlplane.state.events import notify
+from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.dataplane import logical_replication
+from aurora_lab.emulator.dataplane import logical_replication as logical_copy
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.endpoints.dns import Record
 from aurora_lab.emulator.runtime.timeouts import wait_until
 
-NEAR_BYTES = 64 << 20
-"""The bytes of log that a green cluster may lack when a switchover begins."""
-LONG_WRITE_LAB_SECONDS = 60.0
-"""The lab seconds for which a transaction may have been writing at that moment."""
+MAX_LAG_BYTES = 64 << 20
+"""The most WAL that the green cluster may be behind when a switchover begins."""
+MAX_WRITE_TRANSACTION_LAB_SECONDS = 60.0
+"""A switchover is canceled if a transaction has been writing for longer when it begins."""
 GRACE_SECONDS = 60.0
-"""How long after its timeout a switchover still waits for a blue cluster that is no longer needed."""
-QUIET_SECONDS = 5.0
-"""How long ended sessions may take to disappear."""
+"""A synchronized switchover retries an unreachable blue cluster until this long after its timeout."""
+DRAIN_SECONDS = 5.0
+"""The time limit for terminated sessions to exit."""
 
 log = logging.getLogger(__name__)
 
 
-class CanceledError(Exception):
-    """The switchover was canceled, and both clusters are as they were. The message says why."""
+class SwitchoverCanceledError(Exception):
+    """The switchover was canceled and both clusters are unchanged. The message gives the reason."""
 
 
-def switch_over(region: RegionState, deployment: Deployment) -> None:
-    blue, green = clusters_of(region, deployment)
+def run_switchover(region: RegionState, deployment: Deployment) -> None:
+    """Run or resume the deployment's switchover. Raises SwitchoverCanceledError."""
+    blue, green = blue_and_green_clusters(region, deployment)
     if blue is None or green is None:
-        raise CanceledError("one of its clusters was deleted")
+        raise SwitchoverCanceledError("one of its clusters was deleted")
     record = deployment["_lab"]["switchover"]
-    deadline = record["since"] + region.clock.real(record["seconds"])
+    deadline = record["since"] + region.clock.to_real_seconds(record["seconds"])
     if not record.get("synced"):
-        _synchronize(region, deployment, blue, green, deadline)
-    copy = copy_of(region, deployment, blue, green)
+        _fence_and_synchronize(region, deployment, blue, green, deadline)
+    replication = logical_replication(region, deployment, blue, green)
     try:
-        copy.unsubscribe()
-        copy.unpublish()
-        logical_replication.set_read_only(*writer_of(region, blue), True)
-        logical_replication.set_connection_limits(*writer_of(region, blue), record["limits"])
+        replication.unsubscribe()
+        replication.unpublish()
+        logical_copy.set_read_only(*writer_server(region, blue), True)
+        logical_copy.set_connection_limits(*writer_server(region, blue), record["limits"])
     except ClusterError:
-        # The green cluster has all data, and clients wait for it: don't wait long for a dead blue cluster.
+        # The green cluster has all data and clients are waiting, so don't wait long for a dead blue cluster.
         if time.time() < deadline + GRACE_SECONDS:
             raise
-        log.exception("%s is switched over, and its blue cluster stays as it was", id_of(deployment))
-    logical_replication.set_read_only(*writer_of(region, green), False)
-    names = names_of(region, deployment)
+        log.exception(
+            "%s: cannot clean up the blue cluster; switching over anyway", deployment_id(deployment)
+        )
+    logical_copy.set_read_only(*writer_server(region, green), False)
+    names = cluster_names(region, deployment)
     with region.store.transaction():
-        old = _trade_names(region, deployment, blue, green)
-        region.update(BLUE_GREEN, id_of(deployment), _completed)
+        old_name = _swap_names(region, deployment, blue, green)
+        region.update_document(BLUE_GREEN, deployment_id(deployment), _mark_completed)
     for cluster in (blue, green):
-        _tell_instances(region, cluster["DbClusterResourceId"])
-    notify(region, "RDS-EVENT-0260", id_of(deployment), old=old, **names)
-    notify(region, "RDS-EVENT-0248", id_of(deployment))
+        _update_server_names(region, cluster["DbClusterResourceId"])
+    emit_rds_event(region, "RDS-EVENT-0260", deployment_id(deployment), old=old_name, **names)
+    emit_rds_event(region, "RDS-EVENT-0248", deployment_id(deployment))
 
 
-def _synchronize(
+def _fence_and_synchronize(
     region: RegionState, deployment: Deployment, blue: Cluster, green: Cluster, deadline: float
 ) -> None:
-    """Wait until the green cluster has all data, or undo the fence. Raises CanceledError."""
+    """Fence the blue cluster and wait until the green one has all its data.
+
+    On failure, lift the fence and raise SwitchoverCanceledError.
+    """
     record = deployment["_lab"]["switchover"]
     if not record.get("limits"):
         try:
-            _check(region, deployment, blue, green)
-            record["limits"] = logical_replication.get_connection_limits(*writer_of(region, blue))
+            _check_guardrails(region, deployment, blue, green)
+            record["limits"] = logical_copy.get_connection_limits(*writer_server(region, blue))
         except ClusterError as error:
-            raise CanceledError(str(error)) from error
-        note(region, deployment, switchover=record)
+            raise SwitchoverCanceledError(str(error)) from error
+        update_private_fields(region, deployment, switchover=record)
     try:
-        _catch_up(region, deployment, blue, green, deadline)
-        notify(region, "RDS-EVENT-0311", id_of(deployment), **names_of(region, deployment))
-        copy_of(region, deployment, blue, green).copy_sequences()
-    except (CanceledError, ClusterError) as error:
-        logical_replication.set_connection_limits(*writer_of(region, blue), record["limits"])
-        raise CanceledError(str(error)) from error
-    notify(region, "RDS-EVENT-0312", id_of(deployment), **names_of(region, deployment))
+        _stop_writes_and_catch_up(region, deployment, blue, green, deadline)
+        emit_rds_event(
+            region, "RDS-EVENT-0311", deployment_id(deployment), **cluster_names(region, deployment)
+        )
+        logical_replication(region, deployment, blue, green).copy_sequences()
+    except (SwitchoverCanceledError, ClusterError) as error:
+        logical_copy.set_connection_limits(*writer_server(region, blue), record["limits"])
+        raise SwitchoverCanceledError(str(error)) from error
+    emit_rds_event(region, "RDS-EVENT-0312", deployment_id(deployment), **cluster_names(region, deployment))
     record["synced"] = True
-    note(region, deployment, switchover=record)
+    update_private_fields(region, deployment, switchover=record)
 
 
-def broken(now: Mapping[str, Mapping[str, str]], marks: Mapping[str, Mapping[str, str]]) -> str:
-    """The change in the blue cluster between two fingerprints that breaks replication; empty if none does."""
-    if now["schema"] != marks["schema"]:
+def find_unreplicated_change(
+    current: Mapping[str, Mapping[str, str]], baseline: Mapping[str, Mapping[str, str]]
+) -> str:
+    """Compare two fingerprints of the blue cluster. Describe a change that breaks replication, or return ""."""
+    if current["schema"] != baseline["schema"]:
         return "something that is not replicated has changed in the blue cluster, as DDL or a large object"
-    if now["views"] != marks["views"]:
+    if current["views"] != baseline["views"]:
         return "a materialized view was refreshed in the blue cluster"
     return ""
 
 
-def fenced(
+def fence_dns_records(
     region: RegionState, deployment: Deployment, records: Mapping[str, Record]
 ) -> Mapping[str, Record]:
-    """The host names while a switchover is under way: those of both clusters lead nowhere."""
+    """Return `records` with both clusters' endpoints resolving to nothing once the fence is in place."""
     if not deployment["_lab"].get("switchover", {}).get("limits"):
         return records
     names = set()
-    for cluster in clusters_of(region, deployment):
+    for cluster in blue_and_green_clusters(region, deployment):
         if cluster is None:
             continue
         names |= {cluster["Endpoint"], cluster["ReaderEndpoint"]}
-        names |= {item["Endpoint"]["Address"] for item in members(region, cluster)}
-        custom = endpoints_of(region.store, cluster["DBClusterIdentifier"])
-        names |= {item["Endpoint"] for item in custom}
-    why = "a blue/green deployment is switching over: it takes a moment"
+        names |= {item["Endpoint"]["Address"] for item in load_instances(region, cluster)}
+        custom_endpoints = find_custom_endpoints(region.store, cluster["DBClusterIdentifier"])
+        names |= {item["Endpoint"] for item in custom_endpoints}
+    reason = "a blue/green deployment is switching over: try again in a moment"
     return {
-        name: Record(name, (), why, record.port) if name in names else record
+        name: Record(name, (), reason, record.port) if name in names else record
         for name, record in records.items()
     }
 
 
-def _check(region: RegionState, deployment: Deployment, blue: Cluster, green: Cluster) -> None:
+def _check_guardrails(region: RegionState, deployment: Deployment, blue: Cluster, green: Cluster) -> None:
     for cluster in (blue, green):
-        states = {cluster["Status"], *(item["DBInstanceStatus"] for item in members(region, cluster))}
-        if states != {"available"}:
-            raise CanceledError(f"{cluster['DBClusterIdentifier']} and its instances are not all available")
-    copy = copy_of(region, deployment, blue, green)
-    behind = copy.lag_bytes()
-    if behind is None:
-        raise CanceledError(copy.failure_reason() or "the green cluster does not follow the blue one")
-    if behind > NEAR_BYTES:
-        raise CanceledError(f"the green cluster is {behind >> 20} MB behind: wait until it has caught up")
-    if why := broken(copy.unreplicated_fingerprints(), deployment["_lab"]["marks"]):
-        raise CanceledError(why)
-    longest = logical_replication.oldest_write_transaction_age(*writer_of(region, blue)) * region.clock.scale
-    if longest > LONG_WRITE_LAB_SECONDS:
-        raise CanceledError("a transaction has been writing to the blue cluster for more than a minute")
-
-
-def _catch_up(
-    region: RegionState, deployment: Deployment, blue: Cluster, green: Cluster, deadline: float
-) -> None:
-    """Stop all writes, and wait for the green cluster. Raises CanceledError, ClusterError."""
-    region.publish_changes()  # Now the names lead nowhere. The limits keep out clients that know the ports.
-    source = writer_of(region, blue)
-    limits = deployment["_lab"]["switchover"]["limits"]
-    logical_replication.set_connection_limits(*source, dict.fromkeys(limits, 0))
-    for cluster in (blue, green):
-        servers, writer = writer_of(region, cluster)
-        if not wait_until(
-            lambda: not logical_replication.terminate_client_sessions(servers, writer), QUIET_SECONDS, 0.02
-        ):  # noqa: B023
-            raise CanceledError(f"sessions of {cluster['DBClusterIdentifier']} could not be ended")
-    end, copy = logical_replication.current_wal_lsn(*source), copy_of(region, deployment, blue, green)
-
-    def caught_up() -> bool:
-        behind = copy.lag_bytes(end)
-        return behind is not None and behind <= 0
-
-    if not wait_until(caught_up, max(0.0, deadline - time.time()), 0.02):
-        why = copy.failure_reason()
-        raise CanceledError(
-            f"the green cluster did not catch up within the switchover timeout{': ' * bool(why)}{why}"
+        statuses = {
+            cluster["Status"],
+            *(item["DBInstanceStatus"] for item in load_instances(region, cluster)),
+        }
+        if statuses != {"available"}:
+            raise SwitchoverCanceledError(
+                f"{cluster['DBClusterIdentifier']} and its instances are not all available"
+            )
+    replication = logical_replication(region, deployment, blue, green)
+    lag_bytes = replication.lag_bytes()
+    if lag_bytes is None:
+        raise SwitchoverCanceledError(
+            replication.failure_reason() or "the green cluster is not replicating from the blue one"
+        )
+    if lag_bytes > MAX_LAG_BYTES:
+        raise SwitchoverCanceledError(
+            f"the green cluster is {lag_bytes >> 20} MB behind: wait until it has caught up"
+        )
+    if reason := find_unreplicated_change(
+        replication.unreplicated_fingerprints(), deployment["_lab"]["marks"]
+    ):
+        raise SwitchoverCanceledError(reason)
+    longest_write = (
+        logical_copy.oldest_write_transaction_age(*writer_server(region, blue)) * region.clock.scale
+    )
+    if longest_write > MAX_WRITE_TRANSACTION_LAB_SECONDS:
+        raise SwitchoverCanceledError(
+            "a transaction has been writing to the blue cluster for more than a minute"
         )
 
 
-def _trade_names(region: RegionState, deployment: Deployment, blue: Cluster, green: Cluster) -> str:
-    """Give the green cluster and its instances the blue ones' names. Returns the blue cluster's new name."""
+def _stop_writes_and_catch_up(
+    region: RegionState, deployment: Deployment, blue: Cluster, green: Cluster, deadline: float
+) -> None:
+    """Disconnect all clients and wait for the green cluster. Raises SwitchoverCanceledError, ClusterError."""
+    # The endpoints stop resolving here. Connection limits keep out clients that know the ports.
+    region.publish_changes()
+    source = writer_server(region, blue)
+    limits = deployment["_lab"]["switchover"]["limits"]
+    logical_copy.set_connection_limits(*source, dict.fromkeys(limits, 0))
+    for cluster in (blue, green):
+        servers, writer = writer_server(region, cluster)
+        if not wait_until(
+            lambda: not logical_copy.terminate_client_sessions(servers, writer), DRAIN_SECONDS, 0.02
+        ):  # noqa: B023
+            raise SwitchoverCanceledError(f"sessions of {cluster['DBClusterIdentifier']} could not be ended")
+    final_lsn, replication = (
+        logical_copy.current_wal_lsn(*source),
+        logical_replication(region, deployment, blue, green),
+    )
+
+    def has_caught_up() -> bool:
+        lag_bytes = replication.lag_bytes(final_lsn)
+        return lag_bytes is not None and lag_bytes <= 0
+
+    if not wait_until(has_caught_up, max(0.0, deadline - time.time()), 0.02):
+        reason = replication.failure_reason()
+        raise SwitchoverCanceledError(
+            f"the green cluster did not catch up within the switchover timeout{': ' * bool(reason)}{reason}"
+        )
+
+
+def _swap_names(region: RegionState, deployment: Deployment, blue: Cluster, green: Cluster) -> str:
+    """Give the blue names to the green cluster and its instances. Return the blue cluster's new name."""
     name, store = blue["DBClusterIdentifier"], region.store
-    old = next(f"old{number}" for number in count(1) if store.get(CLUSTER, f"{name}-old{number}") is None)
-    endpoints = endpoints_of(store, name)
-    resource = {item["DbiResourceId"]: item for item in (*members(region, blue), *members(region, green))}
-    rename(region, blue, f"{name}-{old}")
-    rename(region, green, name)
+    suffix = next(f"old{number}" for number in count(1) if store.get(CLUSTER, f"{name}-old{number}") is None)
+    endpoints = find_custom_endpoints(store, name)
+    instances = {
+        item["DbiResourceId"]: item
+        for item in (*load_instances(region, blue), *load_instances(region, green))
+    }
+    rename_cluster(region, blue, f"{name}-{suffix}")
+    rename_cluster(region, green, name)
     copy_tags(region, blue["DBClusterArn"], green["DBClusterArn"])
-    for before, after in deployment["_lab"]["pairs"].items():
-        if before in resource and after in resource:
-            called = resource[before]["DBInstanceIdentifier"]
-            _rename_instance(region, called, f"{called}-{old}")
-            _rename_instance(region, resource[after]["DBInstanceIdentifier"], called)
-            copy_tags(region, region.arn("db", f"{called}-{old}"), region.arn("db", called))
-    for endpoint in endpoints:  # They stay with the name, which is the green cluster's now.
+    for blue_id, green_id in deployment["_lab"]["pairs"].items():
+        if blue_id in instances and green_id in instances:
+            identifier = instances[blue_id]["DBInstanceIdentifier"]
+            _rename_instance(region, identifier, f"{identifier}-{suffix}")
+            _rename_instance(region, instances[green_id]["DBInstanceIdentifier"], identifier)
+            copy_tags(region, region.arn("db", f"{identifier}-{suffix}"), region.arn("db", identifier))
+    for endpoint in endpoints:  # Custom endpoints stay with the name, which is now the green cluster's.
         store.put(CUSTOM_ENDPOINT, endpoint["DBClusterEndpointIdentifier"], endpoint)
     for proxy in store.all(PROXY):
         if proxy["_lab"].get("target") == blue["DbClusterResourceId"]:
             proxy["_lab"]["target"] = green["DbClusterResourceId"]
             put_proxy(region, proxy)
-    return f"{name}-{old}"
+    return f"{name}-{suffix}"
 
 
-def _rename_instance(region: RegionState, name: str, new: str) -> None:
+def _rename_instance(region: RegionState, name: str, new_name: str) -> None:
     instance = region.store.get(INSTANCE, name)
-    assert instance is not None, "it was there a moment ago"
-    instance["PendingModifiedValues"] = {"DBInstanceIdentifier": new}
-    apply_pending(region, instance)
+    assert instance is not None, "the instance was listed in this transaction"
+    instance["PendingModifiedValues"] = {"DBInstanceIdentifier": new_name}
+    apply_pending_values(region, instance)
 
 
-def _tell_instances(region: RegionState, resource: str) -> None:
-    """Update the names that servers have of themselves (`aurora_db_instance_identifier()`) and others."""
-    cluster = cluster_of(region, resource)
+def _update_server_names(region: RegionState, resource_id: str) -> None:
+    """Send the new instance names to the servers, for example for `aurora_db_instance_identifier()`."""
+    cluster = load_cluster(region, resource_id)
     if cluster is None:
         return
-    worker = worker_of(region, cluster)
-    for instance in worker.instances(cluster):
-        worker.plane.apply_parameters(worker.spec(cluster, instance))
-    worker.publish(cluster)
+    controller = get_cluster_controller(region, cluster)
+    for instance in controller.instances(cluster):
+        controller.plane.apply_parameters(controller.instance_spec(cluster, instance))
+    controller.publish_topology(cluster)
 
 
-def _completed(item: Deployment) -> None:
-    item["Status"] = "SWITCHOVER_COMPLETED"
-    item.pop("StatusDetails", None)
-    item["_lab"].pop("switchover", None)
+def _mark_completed(deployment: Deployment) -> None:
+    deployment["Status"] = "SWITCHOVER_COMPLETED"
+    deployment.pop("StatusDetails", None)
+    deployment["_lab"].pop("switchover", None)

@@ -1,20 +1,19 @@
-"""Auto-pause of Serverless v2 (FACTS 5.14–5.20): an idle instance is stopped, and a connection wakes it.
+"""Serverless v2 auto-pause (FACTS 5.14–5.20): stops idle instances, and resumes them when a client connects.
 
-    an instance is            what happens                                              → it is
-    awake                     idle for SecondsUntilAutoPause, and nothing prevents it    → pausing   (0370)
-    pausing                   a client connects after all                                → awake     (0371)
-    pausing                   its server is stopped                                      → paused    (0372)
-    paused                    a client connects, or there is an administrative action    → resuming  (0373)
-    resuming                  its server runs, and the documented time has passed        → awake     (0374)
+    state       trigger                                                     → next state (event)
+    awake       idle for SecondsUntilAutoPause, and nothing prevents it     → pausing    (0370)
+    pausing     a client connects after all                                 → awake      (0371)
+    pausing     the server has stopped                                      → paused     (0372)
+    paused      a client connects, or there is an administrative action     → resuming   (0373)
+    resuming    the server is running, and the documented delay has passed  → awake      (0374)
 
-The writer and the serverless readers of tiers 0 and 1 pause and resume as a group; other readers pause alone,
-and waking them wakes the writer first (FACTS 5.19). So the writer pauses only if all readers outside its
-group have.
+The writer and the serverless readers in tiers 0 and 1 pause and resume as a group. Other readers pause individually,
+and resuming one resumes the writer first (FACTS 5.19). The writer therefore pauses only after all readers outside its
+group.
 
-An instance stays awake while it has an open connection, even an idle one, and for 20 minutes after an
-administrative action woke it; the writer and its group also while logical replication is on (FACTS 5.17,
-5.18). AWS's other obstacles don't exist here. The steps in `worker.py` start a resuming instance's server,
-like any that is down.
+An instance stays awake while it has an open connection, even an idle one, and for 20 minutes after an administrative
+action resumed it. The writer's group also stays awake while logical replication is on (FACTS 5.17, 5.18). AWS's other
+reasons not to pause don't apply here. `steps.py` starts a resuming instance's server like any other that is down.
 """
 
 from __future__ import annotations
@@ -25,121 +24,129 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from time import monotonic
 
-from aurora_lab.emulator.controlplane.clusters.documents import members
-from aurora_lab.emulator.controlplane.clusters.worker import ClusterWorker
-from aurora_lab.emulator.controlplane.metadata.engines import is_serverless
+from aurora_lab.emulator.controlplane.clusters.controller import ClusterController
+from aurora_lab.emulator.controlplane.clusters.documents import load_instances
+from aurora_lab.emulator.controlplane.metadata.instance_classes import is_serverless
 from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Cluster, Instance
-from aurora_lab.emulator.controlplane.state.events import notify
-from aurora_lab.emulator.controlplane.state.global_databases import membership
-from aurora_lab.emulator.controlplane.state.pauses import PAUSED, PAUSING, RESUMING, asleep, pause_state
+from aurora_lab.emulator.controlplane.state.auto_pause import (
+    PAUSED,
+    PAUSING,
+    RESUMING,
+    is_paused,
+    pause_state,
+)
+from aurora_lab.emulator.controlplane.state.events import emit_rds_event
+from aurora_lab.emulator.controlplane.state.global_databases import global_membership
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.models.serverless import FOLLOWING_TIERS, resume_seconds
 
-AWAKE_AFTER_CHANGES = 20 * 60.0
-"""Seconds of the lab clock for which an instance stays awake after an administrative change (FACTS 5.17)."""
+AWAKE_AFTER_ACTION_LAB_SECONDS = 20 * 60.0
+"""How long an instance stays awake after an administrative action (FACTS 5.17)."""
 
 
-def auto_pause(worker: ClusterWorker, cluster: Cluster) -> bool:
-    """Do the first step of the table that applies; False if there is none."""
-    instances = [item for item in worker.instances(cluster) if is_serverless(item)]
-    there = [item for item in instances if item["DBInstanceStatus"] == "available"]
-    if cluster["Status"] != "available" or not there:
+def reconcile_auto_pause(controller: ClusterController, cluster: Cluster) -> bool:
+    """Make the first state transition that applies. Return False if there is none."""
+    instances = [item for item in controller.instances(cluster) if is_serverless(item)]
+    available = [item for item in instances if item["DBInstanceStatus"] == "available"]
+    if cluster["Status"] != "available" or not available:
         return False
     return (
-        _finish_resuming(worker, there)
-        or _resume_who_is_asked_for(worker, cluster, there)
-        or _pause_who_is_pausing(worker, cluster, there)
-        or _begin_pausing(worker, cluster, there)
+        _finish_resuming(controller, available)
+        or _resume_requested(controller, cluster, available)
+        or _finish_pausing(controller, cluster, available)
+        or _begin_pausing(controller, cluster, available)
     )
 
 
-def prevents(worker: ClusterWorker, cluster: Cluster, instance: Instance) -> list[str]:
-    """The reasons why a serverless instance can't pause even if it is idle, each as a clause for a person."""
-    found = []
+def find_pause_blockers(controller: ClusterController, cluster: Cluster, instance: Instance) -> list[str]:
+    """Return readable reasons why a serverless instance can't pause even when it is idle."""
+    reasons = []
     if "SecondsUntilAutoPause" not in cluster.get("ServerlessV2ScalingConfiguration", {}):
-        found.append("the cluster's minimum capacity is not 0")
-    if membership(cluster) is not None:
-        found.append("the cluster belongs to a global database")
+        reasons.append("the cluster's minimum capacity is not 0")
+    if global_membership(cluster) is not None:
+        reasons.append("the cluster belongs to a global database")
     if instance["_lab"].get("awake_until", 0.0) > time.time():
-        found.append("an administrative change has woken it less than 20 minutes ago")
-    if _in_group(cluster, instance):
+        reasons.append("an administrative change has woken it less than 20 minutes ago")
+    if _is_in_writer_group(cluster, instance):
         if instance["_lab"].get("parameters", {}).get("wal_level") == "logical":
-            found.append("logical replication is on")
-        writer = worker.writer(cluster)
+            reasons.append("logical replication is on")
+        writer = controller.writer(cluster)
         if writer is not None and not is_serverless(writer):
-            found.append("its tier follows a writer that is not serverless")
-        found += [
+            reasons.append("its tier follows a writer that is not serverless")
+        reasons += [
             f"reader {item['DBInstanceIdentifier']} is awake"
-            for item in worker.instances(cluster)
-            if not (is_serverless(item) and _in_group(cluster, item)) and pause_state(item) != PAUSED
+            for item in controller.instances(cluster)
+            if not (is_serverless(item) and _is_in_writer_group(cluster, item))
+            and pause_state(item) != PAUSED
         ]
-    return found
+    return reasons
 
 
-def rouse(region: RegionState, cluster: Cluster) -> None:
-    """Resume a cluster's paused instances for an administrative action, and keep them awake for a while.
+def resume_for_admin_action(region: RegionState, cluster: Cluster) -> None:
+    """Resume a cluster's paused instances, and keep them awake for 20 lab minutes.
 
-    Call it in the transaction of that action, before the instances are read.
+    Call this in the action's transaction, before reading the instances.
     """
-    until = time.time() + region.clock.real(AWAKE_AFTER_CHANGES)
+    until = time.time() + region.clock.to_real_seconds(AWAKE_AFTER_ACTION_LAB_SECONDS)
     with region.store.transaction():
-        for item in members(region, cluster):
-            if asleep(item):
+        for item in load_instances(region, cluster):
+            if is_paused(item):
                 item["_lab"]["awake_until"] = until
-                _begin_resuming(region, item)
+                _mark_resuming(region, item)
                 region.store.put(INSTANCE, item["DBInstanceIdentifier"], item)
 
 
-# The steps.
-
-
-def _finish_resuming(worker: ClusterWorker, there: list[Instance]) -> bool:
-    for item in there:
-        resource = item["DbiResourceId"]
-        running = worker.plane.is_running(resource)
+def _finish_resuming(controller: ClusterController, available: list[Instance]) -> bool:
+    for item in available:
+        resource_id = item["DbiResourceId"]
+        running = controller.plane.is_running(resource_id)
         if pause_state(item) == PAUSED and running:
-            # Another step has started it: a failover that needed it.
-            _resume(worker, [item])
+            # A failover needed this instance, and has started it.
+            _resume(controller, [item])
             return True
-        if pause_state(item) != RESUMING or not running or resource not in worker.serving():
+        if pause_state(item) != RESUMING or not running or resource_id not in controller.serving_servers():
             continue
         pause = item["_lab"]["pause"]
-        if time.time() >= pause["asked"] + worker.region.clock.real(pause["seconds"]):
-            worker.pauses.forget(resource)
-            _change(worker, item, "RDS-EVENT-0374", _awake)
+        if time.time() >= pause["asked"] + controller.region.clock.to_real_seconds(pause["seconds"]):
+            controller.idle_times.reset(resource_id)
+            _update_and_emit(controller, item, "RDS-EVENT-0374", _mark_awake)
             return True
     return False
 
 
-def _resume_who_is_asked_for(worker: ClusterWorker, cluster: Cluster, there: list[Instance]) -> bool:
-    sleepers = worker.region.sleepers
-    wanted = [
-        item for item in there if asleep(item) and sleepers.asked(item["DBInstanceIdentifier"])
-    ]  # Instances that are just being paused, too: a client waits.
-    if not wanted:
+def _resume_requested(controller: ClusterController, cluster: Cluster, available: list[Instance]) -> bool:
+    sleepers = controller.region.paused_instances
+    requested = [
+        item
+        for item in available
+        if is_paused(item) and sleepers.is_resume_requested(item["DBInstanceIdentifier"])
+    ]  # This includes instances that are still pausing, since a client is waiting.
+    if not requested:
         return False
-    group = [item for item in there if _in_group(cluster, item)]
-    names = {item["DBInstanceIdentifier"] for item in (*wanted, *group)}
-    _resume(worker, [item for item in there if item["DBInstanceIdentifier"] in names and asleep(item)])
+    group = [item for item in available if _is_in_writer_group(cluster, item)]
+    names = {item["DBInstanceIdentifier"] for item in (*requested, *group)}
+    _resume(
+        controller, [item for item in available if item["DBInstanceIdentifier"] in names and is_paused(item)]
+    )
     return True
 
 
-def _resume(worker: ClusterWorker, items: Iterable[Instance]) -> None:
-    """Start to resume the paused instances among `items`."""
-    region = worker.region
-    for item in items:
-        if pause_state(item) == PAUSING and worker.plane.is_running(item["DbiResourceId"]):
-            _change(worker, item, "RDS-EVENT-0371", _awake)
+def _resume(controller: ClusterController, instances: Iterable[Instance]) -> None:
+    """Start resuming these instances, and wake the controller when the resume delay has passed."""
+    region = controller.region
+    for item in instances:
+        if pause_state(item) == PAUSING and controller.plane.is_running(item["DbiResourceId"]):
+            _update_and_emit(controller, item, "RDS-EVENT-0371", _mark_awake)
         else:
-            region.update(INSTANCE, item["DBInstanceIdentifier"], partial(_begin_resuming, region))
-    seconds = max((item["_lab"].get("pause", {}).get("seconds", 0.0) for item in items), default=0.0)
-    timer = threading.Timer(region.clock.real(seconds or resume_seconds(0.0)), worker.wake)
+            region.update_document(INSTANCE, item["DBInstanceIdentifier"], partial(_mark_resuming, region))
+    seconds = max((item["_lab"].get("pause", {}).get("seconds", 0.0) for item in instances), default=0.0)
+    timer = threading.Timer(region.clock.to_real_seconds(seconds or resume_seconds(0.0)), controller.wake)
     timer.daemon = True
     timer.start()
 
 
-def _begin_resuming(region: RegionState, item: Instance) -> None:
+def _mark_resuming(region: RegionState, item: Instance) -> None:
     pause, now = item["_lab"].get("pause"), time.time()
     if pause is None or pause["state"] == RESUMING:
         return
@@ -150,31 +157,31 @@ def _begin_resuming(region: RegionState, item: Instance) -> None:
         "asked": now,
         "seconds": resume_seconds(paused_for),
     }
-    notify(region, "RDS-EVENT-0373", item["DBInstanceIdentifier"])
+    emit_rds_event(region, "RDS-EVENT-0373", item["DBInstanceIdentifier"])
 
 
-def _pause_who_is_pausing(worker: ClusterWorker, cluster: Cluster, there: list[Instance]) -> bool:
-    pausing = [item for item in there if pause_state(item) == PAUSING]
+def _finish_pausing(controller: ClusterController, cluster: Cluster, available: list[Instance]) -> bool:
+    pausing = [item for item in available if pause_state(item) == PAUSING]
     if not pausing:
         return False
-    worker.background.wait()
-    if any(worker.pauses.disturbed(item, _decided(item)) for item in pausing):
-        _resume(worker, pausing)
+    controller.background.wait_for_all()
+    if any(controller.idle_times.has_activity_since(item, _pause_decision_time(item)) for item in pausing):
+        _resume(controller, pausing)
         return True
     writer = cluster["_lab"]["writer"]
     for item in sorted(pausing, key=lambda item: item["DBInstanceIdentifier"] == writer):
-        resource = item["DbiResourceId"]
-        worker.set_serving(resource, False)
-        worker.plane.stop(resource)
-        worker.started.discard(resource)
+        resource_id = item["DbiResourceId"]
+        controller.set_serving(resource_id, False)
+        controller.plane.stop(resource_id)
+        controller.started_servers.discard(resource_id)
         if item["DBInstanceIdentifier"] == writer:
-            worker.plane.nodes.stop()
-        _change(worker, item, "RDS-EVENT-0372", _paused)
+            controller.plane.nodes.stop()
+        _update_and_emit(controller, item, "RDS-EVENT-0372", _mark_paused)
     return True
 
 
-def _paused(item: Instance) -> bool:
-    """Whether an instance can stay paused. After an administrative action meanwhile, it resumes."""
+def _mark_paused(item: Instance) -> bool:
+    """Mark an instance as paused. Return False if an administrative action has resumed it meanwhile."""
     pause = item["_lab"]["pause"]
     if pause["state"] != PAUSING:
         return False
@@ -182,56 +189,62 @@ def _paused(item: Instance) -> bool:
     return True
 
 
-def _begin_pausing(worker: ClusterWorker, cluster: Cluster, there: list[Instance]) -> bool:
-    members = [item for item in worker.instances(cluster) if is_serverless(item)]
-    group = [item for item in members if _in_group(cluster, item)]
-    others = [[item] for item in there if not _in_group(cluster, item)]
-    for items in (*others, group):
-        if items and all(_may_pause(worker, cluster, item) for item in items):
+def _begin_pausing(controller: ClusterController, cluster: Cluster, available: list[Instance]) -> bool:
+    serverless = [item for item in controller.instances(cluster) if is_serverless(item)]
+    group = [item for item in serverless if _is_in_writer_group(cluster, item)]
+    others = [[item] for item in available if not _is_in_writer_group(cluster, item)]
+    for instances in (*others, group):
+        if instances and all(_can_pause(controller, cluster, item) for item in instances):
             now = monotonic()
-            for item in items:
-                _change(worker, item, "RDS-EVENT-0370", partial(_begin, decided=now))
+            for item in instances:
+                _update_and_emit(controller, item, "RDS-EVENT-0370", partial(_mark_pausing, decided_at=now))
             return True
     return False
 
 
-def _begin(item: Document, decided: float) -> bool:
-    item["_lab"]["pause"] = {"state": PAUSING, "at": time.time(), "decided": decided}
+def _mark_pausing(item: Document, decided_at: float) -> bool:
+    item["_lab"]["pause"] = {"state": PAUSING, "at": time.time(), "decided": decided_at}
     return True
 
 
-def _awake(item: Instance) -> bool:
+def _mark_awake(item: Instance) -> bool:
     return item["_lab"].pop("pause", None) is not None
 
 
-def _decided(item: Instance) -> float:
-    """When the pause of an instance was decided. After a restart of the machine, that says nothing."""
+def _pause_decision_time(item: Instance) -> float:
+    """Return the monotonic time at which the pause was decided, capped at now because a reboot resets that clock."""
     return float(min(item["_lab"]["pause"]["decided"], monotonic()))
 
 
-def _may_pause(worker: ClusterWorker, cluster: Cluster, item: Instance) -> bool:
-    resource = item["DbiResourceId"]
+def _can_pause(controller: ClusterController, cluster: Cluster, item: Instance) -> bool:
+    resource_id = item["DbiResourceId"]
     if item["DBInstanceStatus"] != "available" or pause_state(item) is not None:
         return False
-    if resource not in worker.serving():
+    if resource_id not in controller.serving_servers():
         return False
-    if not worker.plane.is_running(resource) or worker.background.busy(resource):
+    if not controller.plane.is_running(resource_id) or controller.background.is_running(resource_id):
         return False
     seconds = cluster.get("ServerlessV2ScalingConfiguration", {}).get("SecondsUntilAutoPause")
-    return seconds is not None and worker.pauses.idle(item) >= seconds and not prevents(worker, cluster, item)
+    return (
+        seconds is not None
+        and controller.idle_times.idle_lab_seconds(item) >= seconds
+        and not find_pause_blockers(controller, cluster, item)
+    )
 
 
-def _in_group(cluster: Cluster, item: Instance) -> bool:
-    """Whether an instance pauses and resumes together with the writer."""
+def _is_in_writer_group(cluster: Cluster, item: Instance) -> bool:
+    """Return whether an instance pauses and resumes together with the writer."""
     return bool(
         item["DBInstanceIdentifier"] == cluster["_lab"]["writer"] or item["PromotionTier"] in FOLLOWING_TIERS
     )
 
 
-def _change(worker: ClusterWorker, item: Instance, event: str, change: Callable[[Instance], bool]) -> None:
-    """Change an instance's document and add an event, unless `change` returns False."""
-    region, identifier, told = worker.region, item["DBInstanceIdentifier"], []
+def _update_and_emit(
+    controller: ClusterController, item: Instance, event: str, change: Callable[[Instance], bool]
+) -> None:
+    """Apply `change` to an instance's document, and emit the event if it returns True."""
+    region, identifier, results = controller.region, item["DBInstanceIdentifier"], []
     with region.store.transaction():
-        region.update(INSTANCE, identifier, lambda document: told.append(change(document)))
-        if any(told):
-            notify(region, event, identifier)
+        region.update_document(INSTANCE, identifier, lambda document: results.append(change(document)))
+        if any(results):
+            emit_rds_event(region, event, identifier)

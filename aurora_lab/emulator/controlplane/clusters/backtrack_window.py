@@ -1,6 +1,6 @@
-"""The backtrack window of a cluster: the time to which its data can be taken back in place (FACTS 11.10, 12.11).
+"""The backtrack window of a cluster: how far its data can be rewound in place (FACTS 11.10, 12.11).
 
-A cluster has `BacktrackWindow` in its document from its creation on, or never gets it. A window of 0 stays 0.
+Only a cluster that was created with `BacktrackWindow` has that field. Once the window is 0, it stays 0.
 """
 
 from __future__ import annotations
@@ -10,30 +10,30 @@ from datetime import UTC, datetime
 from typing import Any, Final
 
 from aurora_lab.emulator.controlplane.resources.documents import Cluster
-from aurora_lab.emulator.controlplane.state.clock import timestamp
+from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.common import (
     invalid_parameter_combination,
     invalid_parameter_value,
 )
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 
-LONGEST_SECONDS: Final = 259_200
-_SHOWN_SECONDS: Final = 0.001
-"""The API cuts its times off after the milliseconds."""
+MAX_BACKTRACK_WINDOW_SECONDS: Final = 259_200
+_TIMESTAMP_RESOLUTION_SECONDS: Final = 0.001
+"""API timestamps are truncated to milliseconds."""
 
 
-def check_window(seconds: int | None) -> None:
-    """Raises InvalidParameterValue."""
-    if seconds is not None and not 0 <= seconds <= LONGEST_SECONDS:
+def validate_backtrack_window(seconds: int | None) -> None:
+    """Raise InvalidParameterValue if the window is out of range."""
+    if seconds is not None and not 0 <= seconds <= MAX_BACKTRACK_WINDOW_SECONDS:
         raise invalid_parameter_value(
             f"The specified value ({seconds}) is not a valid Backtrack Window. "
-            f"Allowed values are within the range of 0 to {LONGEST_SECONDS}"
+            f"Allowed values are within the range of 0 to {MAX_BACKTRACK_WINDOW_SECONDS}"
         )
 
 
-def change_window(cluster: Cluster, seconds: int | None) -> None:
-    """Change the window as ModifyDBCluster asks. Raises InvalidParameterValue, InvalidParameterCombination."""
-    check_window(seconds)
+def set_backtrack_window(cluster: Cluster, seconds: int | None) -> None:
+    """Apply ModifyDBCluster's BacktrackWindow. Raise InvalidParameterValue or InvalidParameterCombination."""
+    validate_backtrack_window(seconds)
     if seconds and "BacktrackWindow" not in cluster:
         raise invalid_parameter_combination(
             f"Backtrack is not enabled for the DB cluster {cluster['DBClusterIdentifier']}. It can only be enabled "
@@ -48,20 +48,23 @@ def change_window(cluster: Cluster, seconds: int | None) -> None:
         cluster["BacktrackWindow"] = seconds
 
 
-def shown(region: RegionState, cluster: Cluster) -> Mapping[str, Any]:
-    """What the API shows next to the window while it is open. Its seconds pass on the lab's clock.
+def format_backtrack_fields(region: RegionState, cluster: Cluster) -> Mapping[str, Any]:
+    """Return the DBCluster fields that exist while backtracking is enabled. The window runs on the lab clock.
 
-    A backtrack replays the backup, so it reaches no further back than that does, and nowhere before there is one.
+    A backtrack replays the backup, so it can't go back further than the backup does, and needs one to exist.
     """
     seconds = cluster.get("BacktrackWindow")
     if not seconds:
         return {}
-    found: dict[str, Any] = {
+    fields: dict[str, Any] = {
         "BacktrackConsumedChangeRecords": cluster.get("BacktrackConsumedChangeRecords", 0)
     }
-    if kept := region.plane_of(cluster).backup.archive.restore_window():
-        begin = max(datetime.now(UTC).timestamp() - region.clock.real(seconds), kept[0] + _SHOWN_SECONDS)
-        found["EarliestBacktrackTime"] = max(
-            timestamp(datetime.fromtimestamp(begin, UTC)), cluster["ClusterCreateTime"]
+    if archived := region.cluster_data_plane(cluster).backup.archive.restore_window():
+        earliest = max(
+            datetime.now(UTC).timestamp() - region.clock.to_real_seconds(seconds),
+            archived[0] + _TIMESTAMP_RESOLUTION_SECONDS,
         )
-    return found
+        fields["EarliestBacktrackTime"] = max(
+            iso_timestamp(datetime.fromtimestamp(earliest, UTC)), cluster["ClusterCreateTime"]
+        )
+    return fields

@@ -1,4 +1,4 @@
-"""BacktrackDBCluster: sets the volume of an Aurora MySQL cluster back, in place (FACTS 11.10, 12.11)."""
+"""Backtrack: the actions and the reconcile step that rewind an Aurora MySQL cluster in place (FACTS 11.10, 12.11)."""
 
 from __future__ import annotations
 
@@ -9,20 +9,23 @@ from uuid import uuid4
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
-from aurora_lab.emulator.controlplane.clusters.documents import get_cluster, require_available, show_cluster
-from aurora_lab.emulator.controlplane.clusters.worker import ClusterWorker, start_instance
-from aurora_lab.emulator.controlplane.controllers.worker import as_booted, end_step
-from aurora_lab.emulator.controlplane.parameters.effects import group_values, user_values
+from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, start_instance
+from aurora_lab.emulator.controlplane.clusters.documents import format_cluster, get_cluster, require_available
+from aurora_lab.emulator.controlplane.controllers.controller import (
+    complete_transition,
+    with_boot_time_settings,
+)
+from aurora_lab.emulator.controlplane.parameters.effects import parameter_group_values, user_parameter_values
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER,
-    CLUSTER_PARAMETERS,
+    CLUSTER_PARAMETER_GROUP,
     INSTANCE,
     Cluster,
 )
 from aurora_lab.emulator.controlplane.state import common as rules
-from aurora_lab.emulator.controlplane.state.clock import timestamp
-from aurora_lab.emulator.controlplane.state.common import Filters, filtered, public
-from aurora_lab.emulator.controlplane.state.part import Actions
+from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
+from aurora_lab.emulator.controlplane.state.common import Filters, apply_filters, public_fields
+from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.store import Document, Kind
 from aurora_lab.emulator.dataplane.types import ClusterError, MasterUser
 from aurora_lab.emulator.runtime.base import ServerStartError
@@ -38,7 +41,7 @@ DESCRIBE_BACKTRACKS = RequestRules(
 
 
 class BacktrackActions(Actions):
-    """Backtracks of Aurora MySQL clusters."""
+    """The API actions for backtracks of Aurora MySQL clusters."""
 
     def backtrack_db_cluster(
         self,
@@ -48,7 +51,7 @@ class BacktrackActions(Actions):
         Force: bool = False,
         UseEarliestTimeOnPointInTimeUnavailable: bool = False,
     ) -> dict[str, Any]:
-        """Set a cluster back to a moment in its backtrack window; all connections end."""
+        """Rewind a cluster to a time within its backtrack window. This closes all connections."""
         region = self.region
         with region.store.transaction():
             cluster = get_cluster(region, DBClusterIdentifier)
@@ -58,43 +61,47 @@ class BacktrackActions(Actions):
                 raise rules.invalid_parameter_combination(
                     f"Backtrack is not enabled for the DB cluster {name}: give BacktrackWindow when you create one."
                 )
-            earliest = show_cluster(region, cluster).get("EarliestBacktrackTime")
+            earliest = format_cluster(region, cluster).get("EarliestBacktrackTime")
             if earliest is None:
                 raise aws_error(
                     "InvalidDBClusterStateFault",
                     f"The DB cluster {name} can't be backtracked yet: wait until it has an EarliestBacktrackTime.",
                 )
-            if not Force and _has_binlog(self, cluster):
+            if not Force and _is_binlog_enabled(self, cluster):
                 raise rules.invalid_parameter_combination(
                     f"Binary logging is enabled for the DB cluster {name}. After a backtrack, its binary log is "
                     "useless for whoever follows it: set Force to do it all the same."
                 )
-            to, now = BacktrackTo, datetime.now(UTC)
-            to = to if to.tzinfo else to.replace(tzinfo=UTC)
-            first = datetime.fromisoformat(earliest)
-            if to > now:
+            target_time, now = BacktrackTo, datetime.now(UTC)
+            target_time = target_time if target_time.tzinfo else target_time.replace(tzinfo=UTC)
+            earliest_time = datetime.fromisoformat(earliest)
+            if target_time > now:
                 raise rules.invalid_parameter_value(
-                    f"BacktrackTo is in the future: {timestamp(to)}. It is {timestamp(now)} now."
+                    f"BacktrackTo is in the future: {iso_timestamp(target_time)}. It is {iso_timestamp(now)} now."
                 )
-            if to < first and not UseEarliestTimeOnPointInTimeUnavailable:
+            if target_time < earliest_time and not UseEarliestTimeOnPointInTimeUnavailable:
                 raise rules.invalid_parameter_value(
-                    f"The DB cluster {name} can't be backtracked to {timestamp(to)}: its earliest time is {earliest}."
+                    f"The DB cluster {name} can't be backtracked to {iso_timestamp(target_time)}: its earliest "
+                    f"time is {earliest}."
                 )
             document: Document = {
                 "DBClusterIdentifier": name,
                 "BacktrackIdentifier": str(uuid4()),
-                "BacktrackTo": timestamp(max(to, first)),
-                "BacktrackedFrom": timestamp(now),
-                "BacktrackRequestCreationTime": timestamp(now),
+                "BacktrackTo": iso_timestamp(max(target_time, earliest_time)),
+                "BacktrackedFrom": iso_timestamp(now),
+                "BacktrackRequestCreationTime": iso_timestamp(now),
                 "Status": "applying",
-                "_lab": {"resource": cluster["DbClusterResourceId"], "until": max(to, first).timestamp()},
+                "_lab": {
+                    "resource": cluster["DbClusterResourceId"],
+                    "until": max(target_time, earliest_time).timestamp(),
+                },
             }
             region.store.put(BACKTRACK, document["BacktrackIdentifier"], document)
             cluster["Status"] = "backtracking"
             region.store.put(CLUSTER, name, cluster)
         region.publish_changes()
-        region.wake(name)
-        return public(document)
+        region.wake_cluster(name)
+        return public_fields(document)
 
     def describe_db_cluster_backtracks(
         self,
@@ -104,64 +111,74 @@ class BacktrackActions(Actions):
         Filters: Filters | None = None,
         **_: object,
     ) -> dict[str, Any]:
-        """A cluster's backtracks, the newest first."""
+        """Describe a cluster's backtracks, newest first."""
         cluster = get_cluster(self.region, DBClusterIdentifier)
-        found = [
+        records = [
             item
-            for item in backtracks(self, cluster)
+            for item in list_backtracks(self, cluster)
             if BacktrackIdentifier in (None, item["BacktrackIdentifier"])
         ]
-        if BacktrackIdentifier is not None and not found:
+        if BacktrackIdentifier is not None and not records:
             raise aws_error("DBClusterBacktrackNotFoundFault", f"Backtrack {BacktrackIdentifier} not found.")
         filters = {
             "db-cluster-backtrack-id": lambda item: item["BacktrackIdentifier"],
             "db-cluster-backtrack-status": lambda item: item["Status"],
         }
-        return {"DBClusterBacktracks": [public(item) for item in filtered(found, Filters, filters)]}
+        return {
+            "DBClusterBacktracks": [public_fields(item) for item in apply_filters(records, Filters, filters)]
+        }
 
 
-def backtracks(owner: Actions | ClusterWorker, cluster: Cluster) -> list[Document]:
-    """A cluster's backtracks, the newest first."""
-    resource = cluster["DbClusterResourceId"]
-    found = [item for item in owner.region.store.all(BACKTRACK) if item["_lab"]["resource"] == resource]
-    return sorted(found, key=lambda item: str(item["BacktrackRequestCreationTime"]), reverse=True)
+def list_backtracks(owner: Actions | ClusterController, cluster: Cluster) -> list[Document]:
+    """Return a cluster's backtrack documents, newest first."""
+    resource_id = cluster["DbClusterResourceId"]
+    records = [item for item in owner.region.store.all(BACKTRACK) if item["_lab"]["resource"] == resource_id]
+    return sorted(records, key=lambda item: str(item["BacktrackRequestCreationTime"]), reverse=True)
 
 
-def backtrack(worker: ClusterWorker, cluster: Cluster) -> bool:
-    """Do the backtrack that a cluster with that status waits for. If it fails, the cluster goes on as it was."""
-    record = next((item for item in backtracks(worker, cluster) if item["Status"] == "applying"), None)
+def apply_backtrack(controller: ClusterController, cluster: Cluster) -> bool:
+    """Carry out a cluster's pending backtrack. If that fails, the cluster continues with its data unchanged."""
+    record = next(
+        (item for item in list_backtracks(controller, cluster) if item["Status"] == "applying"), None
+    )
     status = "completed"
-    for instance in worker.instances(cluster):
-        worker.set_serving(instance["DbiResourceId"], False)
-    worker.background.wait()
+    for instance in controller.instances(cluster):
+        controller.set_serving(instance["DbiResourceId"], False)
+    controller.background.wait_for_all()
     if record is not None:
         try:
             master = MasterUser(cluster["MasterUsername"], cluster["_lab"]["master_password"])
-            worker.plane.backtrack(record["_lab"]["until"], master, cluster.get("DatabaseName"))
+            controller.plane.backtrack(record["_lab"]["until"], master, cluster.get("DatabaseName"))
         except (ClusterError, ServerStartError) as error:
             status = "failed"
-            worker.tell(f"The cluster could not be backtracked, and stays as it was: {error}", "failure")
-    writer = worker.writer(cluster)
+            controller.emit_event(
+                f"The cluster could not be backtracked, and stays as it was: {error}", "failure"
+            )
+    writer = controller.writer(cluster)
     if writer is not None:
-        start_instance(worker, cluster, writer)
-    with worker.region.store.transaction():
+        start_instance(controller, cluster, writer)
+    with controller.region.store.transaction():
         if record is not None:
-            worker.region.store.put(BACKTRACK, record["BacktrackIdentifier"], {**record, "Status": status})
-        for reader in worker.readers(cluster):
-            worker.started.discard(reader["DbiResourceId"])
+            controller.region.store.put(
+                BACKTRACK, record["BacktrackIdentifier"], {**record, "Status": status}
+            )
+        for reader in controller.readers(cluster):
+            controller.started_servers.discard(reader["DbiResourceId"])
             if reader["DBInstanceStatus"] == "available":
-                worker.region.update(
-                    INSTANCE, reader["DBInstanceIdentifier"], partial(end_step, status="rebooting")
+                controller.region.update_document(
+                    INSTANCE, reader["DBInstanceIdentifier"], partial(complete_transition, status="rebooting")
                 )
-        worker.change_cluster(end_step)
+        controller.update_cluster(complete_transition)
     return True
 
 
-def _has_binlog(actions: Actions, cluster: Cluster) -> bool:
-    """Whether the writer runs with it: a new value, or another group, counts from its next reboot on."""
+def _is_binlog_enabled(actions: Actions, cluster: Cluster) -> bool:
+    """Return whether the writer runs with a binlog. A new value or parameter group counts only after a reboot."""
     store = actions.region.store
     if (writer := store.get(INSTANCE, cluster["_lab"]["writer"] or "")) is None:
-        values = group_values(store, CLUSTER_PARAMETERS, cluster["DBClusterParameterGroup"], None)
+        values = parameter_group_values(
+            store, CLUSTER_PARAMETER_GROUP, cluster["DBClusterParameterGroup"], None
+        )
     else:
-        values = user_values(store, *as_booted(cluster, writer, lambda _: True))
+        values = user_parameter_values(store, *with_boot_time_settings(cluster, writer, lambda _: True))
     return values.get("binlog_format", "OFF") != "OFF"

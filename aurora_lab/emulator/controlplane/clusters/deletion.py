@@ -1,24 +1,27 @@
-"""DeleteDBCluster, and the automated backups that it keeps or removes."""
+"""DeleteDBCluster, and the actions for automated backups, which can outlive their cluster."""
 
 from __future__ import annotations
 
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.clusters.documents import (
+from aurora_lab.emulator.controlplane.clusters.backups import (
     BACKUP_FILTERS,
-    automated_backup,
-    backups_arn,
-    forget_backup,
-    get_cluster,
-    members,
-    retained_backup,
-    show_cluster,
-    wrong_state,
+    automated_backup_arn,
+    delete_backup_documents,
+    format_automated_backup,
+    format_retained_backup,
 )
-from aurora_lab.emulator.controlplane.clusters.instance_actions import check_not_deleting
-from aurora_lab.emulator.controlplane.clusters.snapshots import SnapshotKeeper, begin, put_manual
-from aurora_lab.emulator.controlplane.controllers.troubles import problem
+from aurora_lab.emulator.controlplane.clusters.documents import (
+    cluster_state_error,
+    format_cluster,
+    get_cluster,
+    load_instances,
+)
+from aurora_lab.emulator.controlplane.clusters.instance_actions import require_not_deleting
+from aurora_lab.emulator.controlplane.clusters.snapshot_controller import ClusterSnapshotController
+from aurora_lab.emulator.controlplane.clusters.snapshots import start_cluster_snapshot, store_manual_snapshot
+from aurora_lab.emulator.controlplane.controllers.failures import failure_cause
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER,
     INSTANCE,
@@ -28,15 +31,21 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     RetainedBackup,
 )
 from aurora_lab.emulator.controlplane.state import common as rules
-from aurora_lab.emulator.controlplane.state.common import filtered, own_name
-from aurora_lab.emulator.controlplane.state.common import identifier as checked_name
-from aurora_lab.emulator.controlplane.state.global_databases import global_of
-from aurora_lab.emulator.controlplane.state.part import Actions
-from aurora_lab.emulator.controlplane.state.region_state import LOST, RegionState
+from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
+from aurora_lab.emulator.controlplane.state.common import apply_filters
+from aurora_lab.emulator.controlplane.state.component import Actions
+from aurora_lab.emulator.controlplane.state.global_databases import find_global_database
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE_STATUSES
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier as checked_name
 
-WITH_DATA = frozenset({"available", "failing-over"})
-"""The statuses in which a final snapshot can be made."""
-DELETABLE = WITH_DATA | LOST | {"creating", "modifying", "upgrading", "failed", "incompatible-restore"}
+FINAL_SNAPSHOT_STATUSES = frozenset({"available", "failing-over"})
+"""Cluster statuses in which a final snapshot can be taken."""
+DELETABLE_STATUSES = (
+    FINAL_SNAPSHOT_STATUSES
+    | KEY_INACCESSIBLE_STATUSES
+    | {"creating", "modifying", "upgrading", "failed", "incompatible-restore"}
+)
 """A stopped cluster has to be started first (API, Aurora User Guide: USER_DeleteCluster)."""
 
 
@@ -52,7 +61,7 @@ class ClusterDeletionActions(Actions):
         DeleteAutomatedBackups: bool = True,
         DeleteDBInstances: bool = False,
     ) -> dict[str, Any]:
-        """Delete a cluster, with its instances if asked for; otherwise they must be gone, or going (FACTS 11.5)."""
+        """Delete a cluster. Without DeleteDBInstances, its instances must be deleted or `deleting` (FACTS 11.5)."""
         region = self.region
         snapshot: ClusterSnapshot | None = None
         with region.store.transaction():
@@ -69,39 +78,39 @@ class ClusterDeletionActions(Actions):
                 raise rules.invalid_parameter_combination(
                     "FinalDBSnapshotIdentifier is required unless SkipFinalSnapshot is specified."
                 )
-            if global_of(region, cluster) is not None:
+            if find_global_database(region, cluster) is not None:
                 raise aws_error(
                     "InvalidDBClusterStateFault",
                     "This cluster is a part of a global cluster, please remove it from globalcluster first",
                 )
             if DeleteDBInstances:
-                _delete_instances(region, cluster)
-            if any(item["DBInstanceStatus"] != "deleting" for item in members(region, cluster)):
+                _mark_instances_deleting(region, cluster)
+            if any(item["DBInstanceStatus"] != "deleting" for item in load_instances(region, cluster)):
                 raise aws_error(
                     "InvalidDBClusterStateFault",
                     "Cluster cannot be deleted, it still contains DB instances in non-deleting state.",
                 )
-            if FinalDBSnapshotIdentifier is not None and cluster["Status"] not in WITH_DATA:
-                # AWS's exact words, by which Terraform knows that it has to try again.
+            if FinalDBSnapshotIdentifier is not None and cluster["Status"] not in FINAL_SNAPSHOT_STATUSES:
+                # Terraform matches AWS's exact message to decide that it should retry.
                 raise aws_error(
                     "InvalidDBClusterStateFault",
                     f"Cannot create a snapshot because the database cluster {cluster['DBClusterIdentifier']} is not "
                     f"currently in the available state: it is {cluster['Status']}.",
                 )
-            if cluster["Status"] not in DELETABLE and not problem(region, cluster):
-                raise wrong_state(cluster)
+            if cluster["Status"] not in DELETABLE_STATUSES and not failure_cause(region, cluster):
+                raise cluster_state_error(cluster)
             if FinalDBSnapshotIdentifier is not None:
                 name = checked_name(FinalDBSnapshotIdentifier, "FinalDBSnapshotIdentifier", 255)
-                snapshot = put_manual(region, name, cluster, None)
+                snapshot = store_manual_snapshot(region, name, cluster, None)
                 cluster["_lab"]["final_snapshot"] = name
             cluster["_lab"]["keep_backup"] = not DeleteAutomatedBackups
             cluster["Status"] = "deleting"
             region.store.put(CLUSTER, cluster["DBClusterIdentifier"], cluster)
         if snapshot is not None:
-            begin(region, snapshot)
+            start_cluster_snapshot(region, snapshot)
         region.publish_changes()
-        region.wake(cluster["DBClusterIdentifier"])
-        return {"DBCluster": show_cluster(region, cluster)}
+        region.wake_cluster(cluster["DBClusterIdentifier"])
+        return {"DBCluster": format_cluster(region, cluster)}
 
     def describe_db_cluster_automated_backups(
         self,
@@ -110,77 +119,80 @@ class ClusterDeletionActions(Actions):
         DBClusterIdentifier: str | None = None,
         Filters: list[dict[str, Any]] | None = None,
     ) -> dict[str, Any]:
-        """The continuous backups of all clusters, including those of deleted ones."""
+        """Describe the continuous backups of all clusters, including deleted ones."""
         region = self.region
-        found = [automated_backup(region, item) for item in region.store.all(CLUSTER)]
-        found += [retained_backup(region, item) for item in region.store.all(RETAINED_BACKUP)]
+        backups = [format_automated_backup(region, item) for item in region.store.all(CLUSTER)]
+        backups += [format_retained_backup(region, item) for item in region.store.all(RETAINED_BACKUP)]
         if DBClusterIdentifier is not None:
-            name = own_name(region, "cluster", DBClusterIdentifier)
-            found = [item for item in found if item["DBClusterIdentifier"] == name]
+            name = resolve_resource_name(region, "cluster", DBClusterIdentifier)
+            backups = [item for item in backups if item["DBClusterIdentifier"] == name]
         if DbClusterResourceId is not None:
-            wanted = DbClusterResourceId.lower()
-            found = [item for item in found if item["DbClusterResourceId"].lower() == wanted]
-        if not found and (asked := DbClusterResourceId or DBClusterIdentifier) is not None:
-            raise _no_backup(asked)
-        return {"DBClusterAutomatedBackups": filtered(found, Filters, BACKUP_FILTERS)}
+            resource_id = DbClusterResourceId.lower()
+            backups = [item for item in backups if item["DbClusterResourceId"].lower() == resource_id]
+        if not backups and (identifier := DbClusterResourceId or DBClusterIdentifier) is not None:
+            raise _backup_not_found_error(identifier)
+        return {"DBClusterAutomatedBackups": apply_filters(backups, Filters, BACKUP_FILTERS)}
 
     def delete_db_cluster_automated_backup(self, *, DbClusterResourceId: str) -> dict[str, Any]:
-        """Remove a deleted cluster's backup, by the cluster's resource id or the backup's own ARN."""
+        """Remove a deleted cluster's backup, identified by the cluster's resource id or the backup's ARN."""
         region = self.region
         with region.store.transaction():
-            found = self._deletable(DbClusterResourceId)
-            resource = found["DbClusterResourceId"]
-            if any(item["_lab"].get("restore", {}).get("resource") == resource for item in _clusters(region)):
+            backup = self._get_deletable_backup(DbClusterResourceId)
+            resource_id = backup["DbClusterResourceId"]
+            if any(
+                item["_lab"].get("restore", {}).get("resource") == resource_id
+                for item in _restoring_clusters(region)
+            ):
                 raise aws_error(
                     "InvalidDBClusterAutomatedBackupStateFault",
-                    f"The automated backup of {found['DBClusterIdentifier']} is being restored.",
+                    f"The automated backup of {backup['DBClusterIdentifier']} is being restored.",
                 )
-            shown = retained_backup(region, found)
-            forget_backup(region, resource)
-        region.part(SnapshotKeeper).archive(resource).delete()
+            response = format_retained_backup(region, backup)
+            delete_backup_documents(region, resource_id)
+        region.component(ClusterSnapshotController).retained_archive(resource_id).delete()
         region.publish_changes()
-        return {"DBClusterAutomatedBackup": {**shown, "Status": "deleting"}}
+        return {"DBClusterAutomatedBackup": {**response, "Status": "deleting"}}
 
-    def _deletable(self, given: str) -> RetainedBackup:
+    def _get_deletable_backup(self, identifier: str) -> RetainedBackup:
         region = self.region
-        names = (given.lower(), given)
+        names = (identifier.lower(), identifier)
         for item in region.store.all(RETAINED_BACKUP):
             if item["DbClusterResourceId"].lower() in names or item["DBClusterAutomatedBackupsArn"] in names:
                 return item
         for cluster in region.store.all(CLUSTER):
-            resource = cluster["DbClusterResourceId"]
-            if resource.lower() in names or backups_arn(region, resource) in names:
+            resource_id = cluster["DbClusterResourceId"]
+            if resource_id.lower() in names or automated_backup_arn(region, resource_id) in names:
                 raise aws_error(
                     "InvalidDBClusterAutomatedBackupStateFault",
                     f"The automated backup belongs to DB cluster {cluster['DBClusterIdentifier']}, which is active.",
                 )
-        raise _no_backup(given)
+        raise _backup_not_found_error(identifier)
 
 
-def _delete_instances(region: RegionState, cluster: Cluster) -> None:
-    """Have all instances deleted, or none. Raises InvalidDBInstanceState, InvalidDBClusterStateFault."""
+def _mark_instances_deleting(region: RegionState, cluster: Cluster) -> None:
+    """Mark all instances for deletion, or none. Raise InvalidDBInstanceState or InvalidDBClusterStateFault."""
     if cluster["Status"] == "stopping":
-        raise wrong_state(cluster)
-    for instance in members(region, cluster):
-        check_not_deleting(instance)
+        raise cluster_state_error(cluster)
+    for instance in load_instances(region, cluster):
+        require_not_deleting(instance)
         instance["DBInstanceStatus"] = "deleting"
         region.store.put(INSTANCE, instance["DBInstanceIdentifier"], instance)
 
 
-def get_retained(region: RegionState, resource_id: str) -> RetainedBackup:
-    """The backup of a deleted cluster. Raises DBClusterAutomatedBackupNotFoundFault."""
+def get_retained_backup(region: RegionState, resource_id: str) -> RetainedBackup:
+    """Return the backup of a deleted cluster. Raise DBClusterAutomatedBackupNotFoundFault if there is none."""
     for item in region.store.all(RETAINED_BACKUP):
         if item["DbClusterResourceId"].lower() == resource_id.lower():
             return item
-    raise _no_backup(resource_id)
+    raise _backup_not_found_error(resource_id)
 
 
-def _clusters(region: RegionState) -> list[Cluster]:
-    found = region.store.all(CLUSTER)
-    return [item for item in found if item["_lab"].get("restore")]
+def _restoring_clusters(region: RegionState) -> list[Cluster]:
+    clusters = region.store.all(CLUSTER)
+    return [item for item in clusters if item["_lab"].get("restore")]
 
 
-def _no_backup(cluster: str) -> Exception:
+def _backup_not_found_error(identifier: str) -> Exception:
     return aws_error(
-        "DBClusterAutomatedBackupNotFoundFault", f"There is no automated backup of a cluster {cluster}."
+        "DBClusterAutomatedBackupNotFoundFault", f"There is no automated backup of a cluster {identifier}."
     )

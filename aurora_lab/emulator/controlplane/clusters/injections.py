@@ -1,16 +1,16 @@
-"""Faults that a member of rds_superuser asks for in SQL, and that end by themselves (FACTS 7.38).
+"""Fault injection queries: temporary faults that a member of rds_superuser requests in SQL (FACTS 7.38).
 
-    aurora_inject_…    what happens
-    replica_failure    the reader applies no log, for that percentage of each second; it goes on answering
-    disk_failure       the storage node gets no log, for that percentage of each second; at 100 it hangs
-    disk_congestion    that percentage of the log on its way to the storage node waits for a random time
+    aurora_inject_…    effect
+    replica_failure    the reader replays no WAL for that percentage of each second, but keeps serving queries
+    disk_failure       the storage node gets no WAL for that percentage of each second; at 100 it hangs
+    disk_congestion    that percentage of the WAL sent to the storage node is delayed by a random time
 
-A function leaves its request as a file `injections/….asked` in its cluster's folder (`dataplane/sql/functions.sql`),
-and returns when the file is gone. `injections/active.json` has each target's latest injection and when it ends, so a
-region that starts again carries on. Seconds are real ones: whoever gives them watches a client's clock.
+The SQL function writes its request to `injections/….asked` in the cluster's folder (`dataplane/sql/functions.sql`),
+and returns when the file is gone. `injections/active.json` holds each target's latest injection and its end time, so
+injections survive a restart of the region. Durations are in real seconds, because the user watches a client's clock.
 
-A thread makes readers and nodes match that file, and exists only while there is something in it. It isn't the
-worker's, because the worker may be waiting for the very nodes that an injection blocks.
+While that file has entries, a thread makes the readers and storage nodes match it. The controller's thread can't do
+this, because it may be waiting for the very nodes that an injection blocks.
 """
 
 from __future__ import annotations
@@ -25,7 +25,8 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from time import time
 
-from aurora_lab.emulator.controlplane.controllers.worker import RETRY_SECONDS, Worker
+from aurora_lab.emulator.controlplane.controllers.background import RETRY_DELAY_SECONDS
+from aurora_lab.emulator.controlplane.controllers.controller import Controller
 from aurora_lab.emulator.controlplane.resources.documents import Cluster
 from aurora_lab.emulator.dataplane.configuration import format_json
 from aurora_lab.emulator.dataplane.postgresql_plane import PostgreSqlPlane, as_postgresql_plane
@@ -35,61 +36,63 @@ from aurora_lab.emulator.dataplane.types import ClusterError
 
 log = logging.getLogger(__name__)
 
-LOOK_SECONDS = 0.2
-"""The longest time between two passes of the thread."""
-_ACTIVE = "active.json"
-_PAUSE = "SELECT pg_wal_replay_pause() WHERE pg_is_in_recovery()"
-_RESUME = "SELECT pg_wal_replay_resume() WHERE pg_is_in_recovery()"
+POLL_SECONDS = 0.2
+"""The maximum time between two passes of the injection thread."""
+_ACTIVE_FILE = "active.json"
+_PAUSE_REPLAY_SQL = "SELECT pg_wal_replay_pause() WHERE pg_is_in_recovery()"
+_RESUME_REPLAY_SQL = "SELECT pg_wal_replay_resume() WHERE pg_is_in_recovery()"
 
 
 @dataclass(frozen=True, slots=True)
-class Injection:
-    """A fault of one reader or storage node."""
+class InjectedFault:
+    """A temporary fault in one reader or storage node."""
 
     percentage: float
     until: float
-    """In seconds since the epoch."""
+    """The end time, in seconds since the epoch."""
     delay_ms: list[float] | None
-    """The shortest and the longest delay of a congestion; None for a failure."""
+    """The minimum and maximum delay for congestion, or None for a failure."""
 
-    def lasts(self) -> bool:
+    def is_active(self) -> bool:
         return self.percentage > 0 and time() < self.until
 
-    def hold(self) -> float:
-        """The seconds for which log that arrives now has to wait. A failure blocks the beginning of each second."""
-        now, share = time(), self.percentage / 100
+    def wal_delay_seconds(self) -> float:
+        """Return how long to delay WAL that arrives now. A failure blocks the first part of each second."""
+        now, fraction = time(), self.percentage / 100
         if self.delay_ms is None:
-            seconds = share - now % 1
+            seconds = fraction - now % 1
         else:
-            seconds = random.uniform(*self.delay_ms) / 1000 if random.random() < share else 0.0
+            seconds = random.uniform(*self.delay_ms) / 1000 if random.random() < fraction else 0.0
         return max(0.0, min(seconds, self.until - now))
 
 
-class Injections:
-    """The injections of one cluster."""
+class FaultInjector:
+    """Carries out the fault injection queries of one cluster."""
 
-    def __init__(self, worker: Worker[Cluster]) -> None:
-        self._worker = worker
+    def __init__(self, controller: Controller[Cluster]) -> None:
+        self._controller = controller
         self._thread: threading.Thread | None = None
         self._halted = threading.Event()
         self._links: dict[str, tuple[str, ReplicationLink]] = {}
-        """For each node that is slowed: the writer whose log is held up, and the link that does it."""
+        """For each slowed storage node: the writer whose WAL is delayed, and the link that delays it."""
 
     @property
     def _plane(self) -> PostgreSqlPlane:
-        return as_postgresql_plane(self._worker.plane)  # An upgrade replaces it.
+        return as_postgresql_plane(self._controller.plane)  # Not cached, because an upgrade replaces it.
 
-    def look(self) -> None:
-        """Start the thread if there is a request or an injection. For the worker's own thread."""
-        if not isinstance(self._worker.plane, PostgreSqlPlane) or (self._thread and self._thread.is_alive()):
+    def start_if_needed(self) -> None:
+        """Start the thread if there is a request or an active injection. Only the controller may call this."""
+        if not isinstance(self._controller.plane, PostgreSqlPlane) or (
+            self._thread and self._thread.is_alive()
+        ):
             return
-        if self._requests() or (self._plane.layout.injections / _ACTIVE).exists():
-            name = f"injections {self._worker.resource_id}"
+        if self._list_request_files() or (self._plane.layout.injections / _ACTIVE_FILE).exists():
+            name = f"injections {self._controller.resource_id}"
             self._thread = threading.Thread(target=self._run, name=name, daemon=True)
             self._thread.start()
 
-    def halt(self) -> None:
-        """Lift all injections while the region is away; the next one causes those again that haven't ended."""
+    def stop(self) -> None:
+        """Lift all injections when the region stops. Those that haven't expired resume at its next start."""
         self._halted.set()
         if self._thread is not None:
             self._thread.join(60.0)
@@ -98,74 +101,88 @@ class Injections:
         failed = False
         while True:
             try:
-                if not self._pass():
+                if not self._reconcile():
                     break
             except Exception:
                 if not failed:
                     log.exception(
-                        "cluster %s: an injection failed and is tried again", self._worker.resource_id
+                        "cluster %s: fault injection failed; retrying", self._controller.resource_id
                     )
                 failed = True
-                if self._halted.wait(RETRY_SECONDS):
+                if self._halted.wait(RETRY_DELAY_SECONDS):
                     break
         while self._links:
             self._links.popitem()[1][1].close()
 
-    def _pass(self) -> bool:
-        """Begin what was asked for and end what is over; then wait. Returns whether another pass is needed."""
-        cluster = self._worker.current()
-        if cluster is None or (cluster["Status"] == "deleting" and not self._worker.servers(cluster)):
+    def _reconcile(self) -> bool:
+        """Start requested injections, end expired ones, then sleep. Return whether another pass is needed."""
+        cluster = self._controller.current_target()
+        if cluster is None or (
+            cluster["Status"] == "deleting" and not self._controller.servers_to_measure(cluster)
+        ):
             return False  # Its folder is being removed, and nothing may be written there.
         halted = self._halted.is_set()
-        active, requests = self._read(), [] if halted else self._requests()
+        active, requests = self._read_active(), [] if halted else self._list_request_files()
         try:
             for request in requests:
-                self._take(request, active)
+                self._accept_request(request, active)
             for target, injection in list(active.items()):
-                over = not injection.lasts()
-                wanted = None if over or halted else injection
-                with suppress(ClusterError):  # A server that doesn't answer is asked again in the next pass.
+                expired = not injection.is_active()
+                desired = None if expired or halted else injection
+                with suppress(ClusterError):  # If a server doesn't respond, the next pass retries.
                     if target in NODE_NAMES:
-                        self._on_node(target, wanted)
+                        self._apply_to_node(target, desired)
                     else:
-                        self._on_reader(cluster, target, wanted)
-                    if over:
+                        self._apply_to_reader(cluster, target, desired)
+                    if expired:
                         del active[target]
-                        self._write(active)
+                        self._write_active(active)
         finally:
             for request in requests:
                 request.unlink(missing_ok=True)
         if halted or not active:
             return False
-        holds = [each.hold() for each in active.values() if each.delay_ms is None]
-        self._halted.wait(min(LOOK_SECONDS, 1 - time() % 1, *filter(None, holds)))
+        delays = [fault.wal_delay_seconds() for fault in active.values() if fault.delay_ms is None]
+        self._halted.wait(min(POLL_SECONDS, 1 - time() % 1, *filter(None, delays)))
         return True
 
-    def _take(self, request: Path, active: dict[str, Injection]) -> None:
+    def _accept_request(self, request: Path, active: dict[str, InjectedFault]) -> None:
         try:
-            asked = json.loads(request.read_text(encoding="utf-8"))
-        except (FileNotFoundError, ValueError):  # Its session has given up, or a power cut has torn it.
+            params = json.loads(request.read_text(encoding="utf-8"))
+        except (
+            FileNotFoundError,
+            ValueError,
+        ):  # The session has given up, or a power cut has truncated the file.
             return
-        percentage, seconds, targets = asked["percentage"], asked["seconds"], asked["targets"]
-        active.update(dict.fromkeys(targets, Injection(percentage, time() + seconds, asked["delay_ms"])))
-        self._write(active)
-        names = {resource.lower(): name for resource, name in self._worker.names().items()}
-        hit = ", ".join(
-            f"storage node {each}" if each in NODE_NAMES else names.get(each, each) for each in targets
+        percentage, seconds, targets = params["percentage"], params["seconds"], params["targets"]
+        active.update(dict.fromkeys(targets, InjectedFault(percentage, time() + seconds, params["delay_ms"])))
+        self._write_active(active)
+        names = {resource.lower(): name for resource, name in self._controller.instance_names().items()}
+        target_names = ", ".join(
+            f"storage node {target}" if target in NODE_NAMES else names.get(target, target)
+            for target in targets
         )
-        fault = "a failure" if asked["delay_ms"] is None else "congestion"
-        self._worker.tell(f"A query has injected {fault} into {hit}: {percentage:g} % for {seconds} s.")
+        fault = "a failure" if params["delay_ms"] is None else "congestion"
+        self._controller.emit_event(
+            f"A query has injected {fault} into {target_names}: {percentage:g} % for {seconds} s."
+        )
 
-    def _on_reader(self, cluster: Cluster, name: str, injection: Injection | None) -> None:
-        """A reader that is being started, promoted or led to a new writer has to apply log, and is spared."""
-        worker, servers = self._worker, self._plane.servers
-        settled = cluster["Status"] == "available" and servers.active_writer() is not None
-        serves = any(each.lower() == name and not worker.background.busy(each) for each in worker.serving())
-        blocked = injection is not None and injection.hold() > 0 and settled and serves
+    def _apply_to_reader(self, cluster: Cluster, name: str, injection: InjectedFault | None) -> None:
+        """Pause or resume a reader's WAL replay.
+
+        Never pause a reader that is being started, promoted or repointed, since it needs WAL.
+        """
+        controller, servers = self._controller, self._plane.servers
+        cluster_stable = cluster["Status"] == "available" and servers.active_writer() is not None
+        serving = any(
+            resource_id.lower() == name and not controller.background.is_running(resource_id)
+            for resource_id in controller.serving_servers()
+        )
+        blocked = injection is not None and injection.wal_delay_seconds() > 0 and cluster_stable and serving
         if servers.find(name) is not None:
-            servers.sessions.query(name, _PAUSE if blocked else _RESUME, seconds=1.0)
+            servers.sessions.query(name, _PAUSE_REPLAY_SQL if blocked else _RESUME_REPLAY_SQL, seconds=1.0)
 
-    def _on_node(self, node: str, injection: Injection | None) -> None:
+    def _apply_to_node(self, node: str, injection: InjectedFault | None) -> None:
         plane = self._plane
         hangs = injection is not None and injection.delay_ms is None and injection.percentage == 100
         changed = plane.nodes.set_injected_pause(node, hangs)
@@ -180,22 +197,22 @@ class Injections:
                 )
                 self._links[node] = writer, link
                 plane.nodes.override_wal_source(node, writer, link.address)
-            self._links[node][1].extra_delay = injection.hold
+            self._links[node][1].extra_delay = injection.wal_delay_seconds
         if changed:
-            self._worker.look_after_volume()
+            self._controller.maintain_volume()
 
-    def _requests(self) -> list[Path]:
+    def _list_request_files(self) -> list[Path]:
         return list(self._plane.layout.injections.glob("*.asked"))
 
-    def _read(self) -> dict[str, Injection]:
+    def _read_active(self) -> dict[str, InjectedFault]:
         try:
-            found = json.loads((self._plane.layout.injections / _ACTIVE).read_text(encoding="utf-8"))
+            stored = json.loads((self._plane.layout.injections / _ACTIVE_FILE).read_text(encoding="utf-8"))
         except FileNotFoundError:
             return {}
-        return {target: Injection(**fields) for target, fields in found.items()}
+        return {target: InjectedFault(**fields) for target, fields in stored.items()}
 
-    def _write(self, active: Mapping[str, Injection]) -> None:
-        file = self._plane.layout.injections / _ACTIVE
+    def _write_active(self, active: Mapping[str, InjectedFault]) -> None:
+        file = self._plane.layout.injections / _ACTIVE_FILE
         if active:
             text = format_json({target: asdict(injection) for target, injection in active.items()})
             self._plane.servers.runtime.write(file, text, flush=True)

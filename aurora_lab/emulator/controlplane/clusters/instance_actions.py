@@ -6,66 +6,74 @@ from collections.abc import Callable
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
-from aurora_lab.emulator.controlplane.clusters.auto_pause import rouse
-from aurora_lab.emulator.controlplane.clusters.documents import (
-    get_cluster,
-    members,
-    name_insights_key,
-    new_instance,
-    set_insights,
-    set_monitoring,
-    show_instance,
+from aurora_lab.emulator.controlplane.clusters.auto_pause import resume_for_admin_action
+from aurora_lab.emulator.controlplane.clusters.documents import get_cluster, load_instances
+from aurora_lab.emulator.controlplane.clusters.instance_documents import (
+    build_instance_document,
+    format_instance,
 )
-from aurora_lab.emulator.controlplane.clusters.requests import (
-    check_in_cluster,
-    check_instance_change,
-    check_new_instance,
-    instance_parameter_group,
-    may_go,
+from aurora_lab.emulator.controlplane.clusters.monitoring import (
+    resolve_insights_kms_key,
+    set_enhanced_monitoring,
+    set_performance_insights,
 )
-from aurora_lab.emulator.controlplane.controllers.troubles import problem
-from aurora_lab.emulator.controlplane.controllers.worker import wait_until_settled
-from aurora_lab.emulator.controlplane.metadata.engines import check_same_engine, check_same_version
-from aurora_lab.emulator.controlplane.metadata.tags import tags_at_creation
+from aurora_lab.emulator.controlplane.clusters.validation import (
+    can_delete_instance,
+    resolve_instance_parameter_group,
+    validate_create_instance,
+    validate_instance_against_cluster,
+    validate_modify_instance,
+)
+from aurora_lab.emulator.controlplane.controllers.failures import failure_cause
+from aurora_lab.emulator.controlplane.controllers.scheduling import hold_waiter_until_stable
+from aurora_lab.emulator.controlplane.metadata.engines import require_same_engine, require_same_version
+from aurora_lab.emulator.controlplane.metadata.tags import store_initial_tags
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER,
     CUSTOM_ENDPOINT,
     INSTANCE,
     Instance,
-    endpoints_of,
-    is_of_branch,
+    find_custom_endpoints,
+    is_branch_cluster,
     move_tags,
 )
 from aurora_lab.emulator.controlplane.resources.shapes import PendingModifiedValues
 from aurora_lab.emulator.controlplane.state import common as rules
-from aurora_lab.emulator.controlplane.state.common import MOST_READERS, QUOTAS, filtered, own_name
-from aurora_lab.emulator.controlplane.state.common import identifier as checked_name
-from aurora_lab.emulator.controlplane.state.events import notify
-from aurora_lab.emulator.controlplane.state.global_databases import leads_others, storage_server_of
-from aurora_lab.emulator.controlplane.state.part import Actions
+from aurora_lab.emulator.controlplane.state import validation
+from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
+from aurora_lab.emulator.controlplane.state.common import MAX_READERS, QUOTAS, apply_filters
+from aurora_lab.emulator.controlplane.state.component import Actions
+from aurora_lab.emulator.controlplane.state.events import emit_rds_event
+from aurora_lab.emulator.controlplane.state.global_databases import (
+    has_secondary_clusters,
+    secondary_storage_server,
+)
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.store import picked
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier as checked_name
+from aurora_lab.emulator.controlplane.store import pick_fields
 from aurora_lab.emulator.endpoints import names
 
-AT_ONCE = (
+STORED_ONLY_PARAMS = (
     "PromotionTier",
     "AutoMinorVersionUpgrade",
     "PubliclyAccessible",
     "CopyTagsToSnapshot",
 )
 """Parameters that ModifyDBInstance only stores."""
-RESTARTS = frozenset({"DBInstanceClass", "DBInstanceIdentifier"})
-"""Pending values that need a restart of the instance; a new certificate doesn't (DescribeDBEngineVersions:
-SupportsCertificateRotationWithoutRestart)."""
+RESTART_FIELDS = frozenset({"DBInstanceClass", "DBInstanceIdentifier"})
+"""Pending values that need a restart of the instance.
+
+A new certificate doesn't (DescribeDBEngineVersions: SupportsCertificateRotationWithoutRestart).
+"""
 
 
-def _cluster_names(item: Instance) -> list[str]:
+def _cluster_filter_values(item: Instance) -> list[str]:
     cluster, name = item.get("DBClusterIdentifier"), item["DBInstanceIdentifier"]
     return [cluster, item["DBInstanceArn"].replace(f":db:{name}", f":cluster:{cluster}")] if cluster else []
 
 
 INSTANCE_FILTERS: dict[str, Callable[[Instance], Any]] = {
-    "db-cluster-id": _cluster_names,
+    "db-cluster-id": _cluster_filter_values,
     "db-instance-id": lambda item: [item["DBInstanceIdentifier"], item["DBInstanceArn"]],
     "dbi-resource-id": lambda item: item["DbiResourceId"],
     "domain": lambda _item: [],
@@ -74,19 +82,19 @@ INSTANCE_FILTERS: dict[str, Callable[[Instance], Any]] = {
 
 
 class InstanceActions(Actions):
-    """Aurora DB instances."""
+    """The API actions for Aurora DB instances."""
 
     def create_db_instance(
-        self, *, DBInstanceIdentifier: str, DBInstanceClass: str, Engine: str, **asked: Any
+        self, *, DBInstanceIdentifier: str, DBInstanceClass: str, Engine: str, **params: Any
     ) -> dict[str, Any]:
-        """Add an instance to a cluster: the first becomes the writer, each other one a reader."""
+        """Add an instance to a cluster. The first one becomes the writer, and all others become readers."""
         region = self.region
         identifier = checked_name(DBInstanceIdentifier, "DBInstanceIdentifier")
-        check_new_instance(Engine, DBInstanceClass, asked)
-        name_insights_key(region, asked)
-        asked["DBInstanceClass"] = DBInstanceClass
+        validate_create_instance(Engine, DBInstanceClass, params)
+        resolve_insights_kms_key(region, params)
+        params["DBInstanceClass"] = DBInstanceClass
         with region.store.transaction():
-            cluster = get_cluster(region, asked["DBClusterIdentifier"])
+            cluster = get_cluster(region, params["DBClusterIdentifier"])
             if cluster["Status"] not in ("available", "creating", "modifying", "failing-over"):
                 raise aws_error(
                     "InvalidDBClusterStateFault",
@@ -98,33 +106,35 @@ class InstanceActions(Actions):
                     "InvalidDBClusterStateFault",
                     f"DB cluster {cluster['DBClusterIdentifier']} is being restored: wait until it is available.",
                 )
-            check_same_engine(cluster, Engine)
-            check_same_version(cluster, asked.get("EngineVersion"))
-            siblings = members(region, cluster)
-            check_quotas(region, identifier, siblings)
-            if siblings and is_of_branch(region.store, cluster["DBClusterIdentifier"]):
+            require_same_engine(cluster, Engine)
+            require_same_version(cluster, params.get("EngineVersion"))
+            siblings = load_instances(region, cluster)
+            validate_name_and_quotas(region, identifier, siblings)
+            if siblings and is_branch_cluster(region.store, cluster["DBClusterIdentifier"]):
                 raise aws_error("InvalidDBClusterStateFault", "A branch has one DB instance, and no readers.")
-            check_in_cluster(region, cluster, asked)
-            rouse(region, cluster)
-            _, asked["PreferredMaintenanceWindow"] = rules.windows(
-                cluster["PreferredBackupWindow"], asked.get("PreferredMaintenanceWindow")
+            validate_instance_against_cluster(region, cluster, params)
+            resume_for_admin_action(region, cluster)
+            _, params["PreferredMaintenanceWindow"] = validation.choose_windows(
+                cluster["PreferredBackupWindow"], params.get("PreferredMaintenanceWindow")
             )
-            asked["DBParameterGroupName"] = instance_parameter_group(
-                region, cluster["EngineVersion"], asked.get("DBParameterGroupName")
+            params["DBParameterGroupName"] = resolve_instance_parameter_group(
+                region, cluster["EngineVersion"], params.get("DBParameterGroupName")
             )
-            instance = new_instance(region, cluster, identifier, asked, siblings)
-            set_monitoring(instance, asked)
-            set_insights(region, instance, asked)
+            instance = build_instance_document(region, cluster, identifier, params, siblings)
+            set_enhanced_monitoring(instance, params)
+            set_performance_insights(region, instance, params)
             region.store.put(INSTANCE, identifier, instance)
-            tags_at_creation(region, instance["DBInstanceArn"], asked.get("Tags"))
+            store_initial_tags(region, instance["DBInstanceArn"], params.get("Tags"))
             cluster["_lab"]["next_order"] += 1
             # A global database's secondary cluster has no writer (FACTS 9.3).
-            if cluster["_lab"]["writer"] is None and storage_server_of(cluster) is None:
+            if cluster["_lab"]["writer"] is None and secondary_storage_server(cluster) is None:
                 cluster["_lab"]["writer"] = identifier
             region.store.put(CLUSTER, cluster["DBClusterIdentifier"], cluster)
-        region.publish_changes(soon=True)  # clients get the endpoint only once the instance is available
-        region.wake(cluster["DBClusterIdentifier"])
-        return {"DBInstance": show_instance(region, instance)}
+        region.publish_changes(
+            in_background=True
+        )  # No hurry: clients see the endpoint only once the instance is available.
+        region.wake_cluster(cluster["DBClusterIdentifier"])
+        return {"DBInstance": format_instance(region, instance)}
 
     def describe_db_instances(
         self,
@@ -133,60 +143,62 @@ class InstanceActions(Actions):
         Filters: list[dict[str, Any]] | None = None,
         **_: object,
     ) -> dict[str, Any]:
-        """All instances, or one by identifier or ARN."""
+        """Describe all instances, or one by identifier or ARN."""
         region = self.region
 
-        def found() -> list[Instance]:
+        def find_instances() -> list[Instance]:
             if DBInstanceIdentifier is None:
-                return filtered(region.store.all(INSTANCE), Filters, INSTANCE_FILTERS)
-            named = get_instance(region, DBInstanceIdentifier)
+                return apply_filters(region.store.all(INSTANCE), Filters, INSTANCE_FILTERS)
+            instance = get_instance(region, DBInstanceIdentifier)
             if not Filters:
-                return [named]
-            filters = rules.with_identifier(Filters, "db-instance-id", named["DBInstanceIdentifier"])
-            if matching := filtered(region.store.all(INSTANCE), filters, INSTANCE_FILTERS):
+                return [instance]
+            filters = rules.add_filter_value(Filters, "db-instance-id", instance["DBInstanceIdentifier"])
+            if matching := apply_filters(region.store.all(INSTANCE), filters, INSTANCE_FILTERS):
                 return matching
             raise aws_error("DBInstanceNotFoundFault", f"DBInstance {DBInstanceIdentifier} not found.")
 
-        wait_until_settled(region, found)
-        return {"DBInstances": [show_instance(region, item) for item in found()]}
+        hold_waiter_until_stable(region, find_instances)
+        return {"DBInstances": [format_instance(region, item) for item in find_instances()]}
 
     def modify_db_instance(
-        self, *, DBInstanceIdentifier: str, ApplyImmediately: bool = False, **asked: Any
+        self, *, DBInstanceIdentifier: str, ApplyImmediately: bool = False, **params: Any
     ) -> dict[str, Any]:
-        """Change an instance: some values at once, others with ApplyImmediately or in its window."""
+        """Modify an instance. Some values apply at once, others with ApplyImmediately or in its maintenance window."""
         region = self.region
-        check_instance_change(asked)
-        name_insights_key(region, asked)
+        validate_modify_instance(params)
+        resolve_insights_kms_key(region, params)
         with region.store.transaction():
             _require_available(get_instance(region, DBInstanceIdentifier))
             cluster = get_cluster(region, get_instance(region, DBInstanceIdentifier)["DBClusterIdentifier"])
-            check_in_cluster(region, cluster, asked)
-            rouse(region, cluster)
+            validate_instance_against_cluster(region, cluster, params)
+            resume_for_admin_action(region, cluster)
             instance = get_instance(region, DBInstanceIdentifier)
-            how = {"ApplyImmediately": ApplyImmediately}
-            rules.require_change({**asked, **how}, instance["PendingModifiedValues"])
-            if asked.get("PromotionTier") not in (None, instance["PromotionTier"]):
+            apply_mode = {"ApplyImmediately": ApplyImmediately}
+            validation.require_modification({**params, **apply_mode}, instance["PendingModifiedValues"])
+            if params.get("PromotionTier") not in (None, instance["PromotionTier"]):
                 instance["_lab"]["tier_changed_at"] = region.now()
-            instance.update(picked(asked, AT_ONCE))
-            if (window := asked.get("PreferredMaintenanceWindow")) is not None:
-                _, instance["PreferredMaintenanceWindow"] = rules.windows(
+            instance.update(pick_fields(params, STORED_ONLY_PARAMS))
+            if (window := params.get("PreferredMaintenanceWindow")) is not None:
+                _, instance["PreferredMaintenanceWindow"] = validation.choose_windows(
                     cluster["PreferredBackupWindow"], window
                 )
-            set_monitoring(instance, asked)
-            set_insights(region, instance, asked)
-            if (group := asked.get("DBParameterGroupName")) is not None:
-                _change_group(
-                    region, instance, instance_parameter_group(region, cluster["EngineVersion"], group)
+            set_enhanced_monitoring(instance, params)
+            set_performance_insights(region, instance, params)
+            if (group := params.get("DBParameterGroupName")) is not None:
+                _set_parameter_group(
+                    region,
+                    instance,
+                    resolve_instance_parameter_group(region, cluster["EngineVersion"], group),
                 )
-            instance["PendingModifiedValues"] = _pending(region, instance, asked)
+            instance["PendingModifiedValues"] = _merge_pending_values(region, instance, params)
             if ApplyImmediately:
-                instance = begin_pending(
-                    region, instance, restart=bool(asked.get("CertificateRotationRestart"))
+                instance = begin_instance_modification(
+                    region, instance, restart=bool(params.get("CertificateRotationRestart"))
                 )
             region.store.put(INSTANCE, instance["DBInstanceIdentifier"], instance)
         region.publish_changes()
-        region.wake(instance["DBClusterIdentifier"])
-        return {"DBInstance": show_instance(region, instance)}
+        region.wake_cluster(instance["DBClusterIdentifier"])
+        return {"DBInstance": format_instance(region, instance)}
 
     def delete_db_instance(
         self,
@@ -196,7 +208,7 @@ class InstanceActions(Actions):
         FinalDBSnapshotIdentifier: str | None = None,
         **_: object,
     ) -> dict[str, Any]:
-        """Delete an instance; a writer with readers only after a failover. The volume stays."""
+        """Delete an instance, and keep the volume. A writer with readers fails over first."""
         # An Aurora instance has no snapshots or backups of its own, so there are none to keep or remove.
         del SkipFinalSnapshot
         region = self.region
@@ -206,18 +218,20 @@ class InstanceActions(Actions):
                 raise rules.invalid_parameter_combination(
                     "FinalDBSnapshotIdentifier can not be specified when deleting a cluster instance."
                 )
-            check_not_deleting(instance)
-            if not may_go(region, instance):
-                raise _state(instance)
+            require_not_deleting(instance)
+            if not can_delete_instance(region, instance):
+                raise _instance_state_error(instance)
             cluster = get_cluster(region, instance["DBClusterIdentifier"])
-            rouse(region, cluster)
+            resume_for_admin_action(region, cluster)
             instance = get_instance(region, DBInstanceIdentifier)
-            if cluster["Status"] in ("stopped", "stopping", "starting") and not problem(region, cluster):
+            if cluster["Status"] in ("stopped", "stopping", "starting") and not failure_cause(
+                region, cluster
+            ):
                 raise aws_error(
                     "InvalidDBClusterStateFault",
                     f"DB cluster {cluster['DBClusterIdentifier']} is {cluster['Status']}: start it first.",
                 )
-            if len(members(region, cluster)) == 1 and leads_others(region, cluster):
+            if len(load_instances(region, cluster)) == 1 and has_secondary_clusters(region, cluster):
                 raise aws_error(
                     "InvalidDBClusterStateFault",
                     "Cannot delete the last instance of the master cluster. "
@@ -226,11 +240,11 @@ class InstanceActions(Actions):
             instance["DBInstanceStatus"] = "deleting"
             region.store.put(INSTANCE, instance["DBInstanceIdentifier"], instance)
         region.publish_changes()
-        region.wake(instance["DBClusterIdentifier"])
-        return {"DBInstance": show_instance(region, instance)}
+        region.wake_cluster(instance["DBClusterIdentifier"])
+        return {"DBInstance": format_instance(region, instance)}
 
     def reboot_db_instance(self, *, DBInstanceIdentifier: str, ForceFailover: bool = False) -> dict[str, Any]:
-        """Restart in place; static parameters take effect. Aurora has no ForceFailover (FACTS 7.7)."""
+        """Restart an instance in place, which applies static parameters. Aurora has no ForceFailover (FACTS 7.7)."""
         region = self.region
         if ForceFailover:
             raise rules.invalid_parameter_combination(
@@ -239,103 +253,105 @@ class InstanceActions(Actions):
         with region.store.transaction():
             instance = get_instance(region, DBInstanceIdentifier)
             _require_available(instance)
-            rouse(region, get_cluster(region, instance["DBClusterIdentifier"]))
+            resume_for_admin_action(region, get_cluster(region, instance["DBClusterIdentifier"]))
             instance = get_instance(region, DBInstanceIdentifier)
             if instance["PendingModifiedValues"]:
-                instance = apply_pending(region, instance)
+                instance = apply_pending_values(region, instance)
             instance["DBInstanceStatus"] = "rebooting"
             instance["_lab"]["restart"] = True
             region.store.put(INSTANCE, instance["DBInstanceIdentifier"], instance)
         region.publish_changes()
-        region.wake(instance["DBClusterIdentifier"])
-        return {"DBInstance": show_instance(region, instance)}
+        region.wake_cluster(instance["DBClusterIdentifier"])
+        return {"DBInstance": format_instance(region, instance)}
 
 
 def get_instance(region: RegionState, identifier: str) -> Instance:
-    """An instance by identifier or ARN. Raises DBInstanceNotFoundFault."""
-    instance = region.store.get(INSTANCE, own_name(region, "db", identifier))
+    """Return an instance by identifier or ARN. Raise DBInstanceNotFoundFault if there is none."""
+    instance = region.store.get(INSTANCE, resolve_resource_name(region, "db", identifier))
     if instance is None:
         raise aws_error("DBInstanceNotFoundFault", f"DBInstance {identifier} not found.")
     return instance
 
 
-def begin_pending(region: RegionState, instance: Instance, restart: bool = False) -> Instance:
-    """Apply pending values now, in a transaction; the worker restarts the instance if necessary."""
-    restart = restart or bool(RESTARTS & instance["PendingModifiedValues"].keys())
+def begin_instance_modification(region: RegionState, instance: Instance, restart: bool = False) -> Instance:
+    """Apply the pending values, and mark the instance for a restart if they need one. Call this in a transaction."""
+    restart = restart or bool(RESTART_FIELDS & instance["PendingModifiedValues"].keys())
     if instance["PendingModifiedValues"]:
-        instance = apply_pending(region, instance)
+        instance = apply_pending_values(region, instance)
     if restart:
         instance["DBInstanceStatus"] = "modifying"
         instance["_lab"]["restart"] = True
     return instance
 
 
-def apply_pending(region: RegionState, instance: Instance) -> Instance:
-    """Apply the pending values. A new identifier renames the endpoint and moves the document."""
+def apply_pending_values(region: RegionState, instance: Instance) -> Instance:
+    """Apply the pending values. A new identifier also renames the endpoint and moves the document."""
     pending, instance["PendingModifiedValues"] = instance["PendingModifiedValues"], {}
     if "DBInstanceClass" in pending:
         instance["DBInstanceClass"] = pending["DBInstanceClass"]
-        notify(region, "RDS-EVENT-0012", instance["DBInstanceIdentifier"])
+        emit_rds_event(region, "RDS-EVENT-0012", instance["DBInstanceIdentifier"])
         instance["_lab"]["change"] = "class"
     if (authority := pending.get("CACertificateIdentifier")) is not None:
         instance["CACertificateIdentifier"] = authority
         instance["CertificateDetails"] = {"CAIdentifier": authority}
-    new, old = pending.get("DBInstanceIdentifier"), instance["DBInstanceIdentifier"]
-    if new in (None, old) or region.store.get(INSTANCE, new) is not None:
+    new_name, old_name = pending.get("DBInstanceIdentifier"), instance["DBInstanceIdentifier"]
+    if new_name in (None, old_name) or region.store.get(INSTANCE, new_name) is not None:
         # Another instance may have taken the name since the request.
         return instance
-    move_tags(region.store, instance["DBInstanceArn"], region.arn("db", new))
-    instance["DBInstanceIdentifier"] = new
-    instance["DBInstanceArn"] = region.arn("db", new)
-    instance["Endpoint"]["Address"] = names.instance_endpoint(new, region.dns_id, region.name)
-    # The new name first, so that the ledger sees one instance that continues.
-    region.store.put(INSTANCE, new, instance)
-    region.store.delete(INSTANCE, old)
+    move_tags(region.store, instance["DBInstanceArn"], region.arn("db", new_name))
+    instance["DBInstanceIdentifier"] = new_name
+    instance["DBInstanceArn"] = region.arn("db", new_name)
+    instance["Endpoint"]["Address"] = names.instance_endpoint(new_name, region.dns_id, region.name)
+    # Store the new name before deleting the old one, so that the ledger sees one continuous instance.
+    region.store.put(INSTANCE, new_name, instance)
+    region.store.delete(INSTANCE, old_name)
     cluster = get_cluster(region, instance["DBClusterIdentifier"])
-    if cluster["_lab"]["writer"] == old:
-        cluster["_lab"]["writer"] = new
+    if cluster["_lab"]["writer"] == old_name:
+        cluster["_lab"]["writer"] = new_name
         region.store.put(CLUSTER, cluster["DBClusterIdentifier"], cluster)
-    for endpoint in endpoints_of(region.store, cluster["DBClusterIdentifier"]):
-        for listed in (endpoint["StaticMembers"], endpoint["ExcludedMembers"]):
-            listed[:] = [new if name == old else name for name in listed]
+    for endpoint in find_custom_endpoints(region.store, cluster["DBClusterIdentifier"]):
+        for member_names in (endpoint["StaticMembers"], endpoint["ExcludedMembers"]):
+            member_names[:] = [new_name if name == old_name else name for name in member_names]
         region.store.put(CUSTOM_ENDPOINT, endpoint["DBClusterEndpointIdentifier"], endpoint)
     return instance
 
 
-def _change_group(region: RegionState, instance: Instance, group: str) -> None:
+def _set_parameter_group(region: RegionState, instance: Instance, group: str) -> None:
     """Set the parameter group, which takes effect at the next reboot (API `ModifyDBInstance`)."""
     if group != instance["DBParameterGroups"][0]["DBParameterGroupName"]:
-        notify(region, "RDS-EVENT-0011", instance["DBInstanceIdentifier"], name=group)
+        emit_rds_event(region, "RDS-EVENT-0011", instance["DBInstanceIdentifier"], name=group)
     instance["DBParameterGroups"] = [
         {"DBParameterGroupName": group, "ParameterApplyStatus": "pending-reboot"}
     ]
 
 
-def _pending(region: RegionState, instance: Instance, asked: dict[str, Any]) -> PendingModifiedValues:
-    """All changes that wait for the maintenance window. Raises DBInstanceAlreadyExistsFault."""
+def _merge_pending_values(
+    region: RegionState, instance: Instance, params: dict[str, Any]
+) -> PendingModifiedValues:
+    """Return the existing and the requested changes for the maintenance window. Raise DBInstanceAlreadyExistsFault."""
     pending: dict[str, Any] = {
         **instance["PendingModifiedValues"],
-        **picked(asked, ("DBInstanceClass", "CACertificateIdentifier")),
+        **pick_fields(params, ("DBInstanceClass", "CACertificateIdentifier")),
     }
-    if asked.get("NewDBInstanceIdentifier") is not None:
-        new = checked_name(asked["NewDBInstanceIdentifier"], "NewDBInstanceIdentifier")
-        if region.store.get(INSTANCE, new) and new != instance["DBInstanceIdentifier"]:
+    if params.get("NewDBInstanceIdentifier") is not None:
+        new_name = checked_name(params["NewDBInstanceIdentifier"], "NewDBInstanceIdentifier")
+        if region.store.get(INSTANCE, new_name) and new_name != instance["DBInstanceIdentifier"]:
             raise aws_error("DBInstanceAlreadyExistsFault", "DB instance already exists")
-        pending["DBInstanceIdentifier"] = new
-    # A value that the instance already has doesn't wait.
-    left: PendingModifiedValues = picked(
+        pending["DBInstanceIdentifier"] = new_name
+    # A value that the instance already has isn't pending.
+    changed: PendingModifiedValues = pick_fields(
         pending, [name for name in pending if pending[name] != instance.get(name)]
     )
-    return left
+    return changed
 
 
 def _require_available(instance: Instance) -> None:
     if instance["DBInstanceStatus"] != "available":
-        raise _state(instance)
+        raise _instance_state_error(instance)
 
 
-def check_not_deleting(instance: Instance) -> None:
-    """Raises InvalidDBInstanceStateFault, with the words by which Terraform knows that it has to wait."""
+def require_not_deleting(instance: Instance) -> None:
+    """Raise InvalidDBInstanceStateFault for a `deleting` instance. Terraform matches the message, and then waits."""
     if instance["DBInstanceStatus"] == "deleting":
         raise aws_error(
             "InvalidDBInstanceStateFault",
@@ -343,7 +359,7 @@ def check_not_deleting(instance: Instance) -> None:
         )
 
 
-def _state(instance: Instance) -> AwsError:
+def _instance_state_error(instance: Instance) -> AwsError:
     return aws_error(
         "InvalidDBInstanceStateFault",
         f"Instance {instance['DBInstanceIdentifier']} is in {instance['DBInstanceStatus']} state: "
@@ -351,7 +367,8 @@ def _state(instance: Instance) -> AwsError:
     )
 
 
-def check_quotas(region: RegionState, identifier: str, siblings: list[Instance]) -> None:
+def validate_name_and_quotas(region: RegionState, identifier: str, siblings: list[Instance]) -> None:
+    """Raise AwsError if the identifier is taken, or if the Region or the cluster can't have another instance."""
     if region.store.get(INSTANCE, identifier):
         raise aws_error("DBInstanceAlreadyExistsFault", "DB instance already exists")
     if len(region.store.all(INSTANCE)) >= QUOTAS["DBInstances"]:
@@ -359,7 +376,7 @@ def check_quotas(region: RegionState, identifier: str, siblings: list[Instance])
             "InstanceQuotaExceededFault",
             f"Quota exceeded: at most {QUOTAS['DBInstances']} DB instances a Region.",
         )
-    if len(siblings) > MOST_READERS:
+    if len(siblings) > MAX_READERS:
         raise aws_error(
-            "InvalidDBClusterStateFault", f"A cluster has one writer and at most {MOST_READERS} readers."
+            "InvalidDBClusterStateFault", f"A cluster has one writer and at most {MAX_READERS} readers."
         )

@@ -1,12 +1,12 @@
-"""What the steps of an upgrade (`steps.py`) do with Aurora MySQL's servers."""
+"""The Aurora MySQL part of an engine upgrade. The steps are in `upgrade_steps.py`."""
 
 from __future__ import annotations
 
 from pathlib import Path
 
-from aurora_lab.emulator.controlplane.clusters.steps import Upgrade
+from aurora_lab.emulator.controlplane.clusters.upgrade_steps import EngineUpgrade
 from aurora_lab.emulator.controlplane.resources.documents import Cluster, Instance
-from aurora_lab.emulator.controlplane.strict_mode import ADVICE, sets_sql_mode
+from aurora_lab.emulator.controlplane.strict_mode import STRICT_MODE_ADVICE, overrides_sql_mode
 from aurora_lab.emulator.dataplane.mysql import major_upgrade
 from aurora_lab.emulator.dataplane.mysql.plane import MySqlPlane
 from aurora_lab.emulator.dataplane.upgrade_checks import check_disk_space
@@ -14,46 +14,50 @@ from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime
 from aurora_lab.emulator.runtime.mysql.versions import LEGACY_VERSION
 
 
-class MySqlUpgrade(Upgrade):
-    precheck_log = "upgrade-prechecks.log"
+class MySqlUpgrade(EngineUpgrade):
+    precheck_log_name = "upgrade-prechecks.log"
 
     @property
     def _plane(self) -> MySqlPlane:
-        assert isinstance(self.worker.plane, MySqlPlane), "its engine has named this class"
-        return self.worker.plane
+        assert isinstance(self.controller.plane, MySqlPlane), "only Aurora MySQL uses this class"
+        return self.controller.plane
 
-    def is_made(self) -> bool:
-        """The version is stored before that folder becomes the volume."""
+    def has_upgraded_volume(self) -> bool:
+        """Return whether the upgraded folder exists. The new version is stored before it becomes the volume."""
         return self._plane.layout.upgraded.is_dir()
 
-    def obstacles(self, cluster: Cluster, writer: Instance) -> list[str]:  # noqa: ARG002 - no parameter is in the way
+    def find_blockers(self, cluster: Cluster, writer: Instance) -> list[str]:  # noqa: ARG002 - no parameter blocks it
         servers, name = self._plane.servers, writer["DbiResourceId"].lower()
         return [
             *major_upgrade.run_upgrade_prechecks(servers, name),
             *check_disk_space(servers, servers.data_directory(name)),
         ]
 
-    def check_minor(self, writer: Instance) -> None:  # noqa: ARG002 - nothing is in the way
-        """Warn a cluster of the one version that is strict by default."""
-        cluster = self.worker.current()
+    def check_minor_upgrade(self, writer: Instance) -> None:  # noqa: ARG002 - nothing blocks it
+        """Emit a warning when upgrading from the only version that has a strict SQL mode by default."""
+        cluster = self.controller.current_target()
         if (
             cluster
             and cluster["EngineVersion"] == LEGACY_VERSION
-            and not sets_sql_mode(self.worker.region, cluster)
+            and not overrides_sql_mode(self.controller.region, cluster)
         ):
-            self.worker.tell(f"Unlike {LEGACY_VERSION}, the new version isn't strict: {ADVICE}")
+            self.controller.emit_event(
+                f"Unlike {LEGACY_VERSION}, the new version isn't strict: {STRICT_MODE_ADVICE}"
+            )
 
     def prepare(self) -> Path:
-        MySqlRuntime(self.asked["to"]).plugin_folder  # noqa: B018 - fetches the programs, before the downtime
+        MySqlRuntime(self.record["to"]).plugin_folder  # noqa: B018 - downloads the binaries before the downtime
         return major_upgrade.prepare_upgrade_folder(self._plane.servers)
 
-    def convert(self, cluster: Cluster, resource: str, prepared: Path) -> None:
+    def upgrade_volume(self, cluster: Cluster, resource_id: str, prepared: Path) -> None:
         # As on AWS, the whole cluster is offline.
-        for instance in self.worker.instances(cluster):
-            self.worker.set_serving(instance["DbiResourceId"], False)
-        self.stop_writer(cluster, resource)
-        log = self.log(resource, "upgrade-server.log")
-        major_upgrade.create_upgraded_copy(self._plane.servers, MySqlRuntime(self.asked["to"]), prepared, log)
+        for instance in self.controller.instances(cluster):
+            self.controller.set_serving(instance["DbiResourceId"], False)
+        self.stop_writer(cluster, resource_id)
+        log = self.new_log_path(resource_id, "upgrade-server.log")
+        major_upgrade.create_upgraded_copy(
+            self._plane.servers, MySqlRuntime(self.record["to"]), prepared, log
+        )
 
-    def take_over(self) -> None:
+    def adopt_upgraded_volume(self) -> None:
         major_upgrade.activate_upgraded_copy(self._plane.servers, self._plane.backup)

@@ -1,9 +1,9 @@
-"""How far Aurora's readers are behind their writer: one setting of the lab for all clusters of the region.
+"""The simulated replica lag of Aurora readers: one setting for all clusters in the region.
 
-On Aurora the lag is that of a reader's page cache, usually much less than 100 ms, typically 20 ms or less
-(FACTS 1.15). Here a reader is a server of its own, only some milliseconds behind. To make the lag visible,
-and long where a lesson needs it, readers show a commit only after a set time, in real milliseconds: the lab
-clock does not change it. RDS read replicas have no such setting.
+On Aurora, the lag is that of a reader's page cache. It is usually far below 100 ms, and typically 20 ms or less
+(FACTS 1.15). Here a reader is a separate server that is only a few milliseconds behind. To make the lag visible, and
+long where a lesson needs it, readers delay each commit by a set time. That time is in real milliseconds, regardless
+of the lab clock. RDS read replicas have no such setting.
 """
 
 from __future__ import annotations
@@ -17,28 +17,28 @@ from aurora_lab.emulator.dataplane.types import ClusterError
 
 log = logging.getLogger(__name__)
 
-DEFAULT_MS = 20
-MOST_MS = 60_000
+DEFAULT_REPLICA_LAG_MS = 20
+MAX_REPLICA_LAG_MS = 60_000
 
 
 class ReplicaLagError(Exception):
-    """An invalid lag; the message says which values are valid."""
+    """The requested lag is invalid. The message gives the valid range."""
 
 
-def replica_lag(region: RegionState) -> int:
-    """The time in milliseconds after which a reader shows a commit."""
-    return int((region.store.get(REGION, "replica-lag") or {}).get("milliseconds", DEFAULT_MS))
+def get_replica_lag_ms(region: RegionState) -> int:
+    """Return the delay after which a commit becomes visible on readers."""
+    return int((region.store.get(REGION, "replica-lag") or {}).get("milliseconds", DEFAULT_REPLICA_LAG_MS))
 
 
 def set_replica_lag(region: RegionState, milliseconds: object) -> int:
-    """Set the lag, for all running readers and all later starts. Raises ReplicaLagError."""
-    if type(milliseconds) is not int or not 0 <= milliseconds <= MOST_MS:
+    """Set the lag of all running and future readers. Raise ReplicaLagError if it is out of range."""
+    if type(milliseconds) is not int or not 0 <= milliseconds <= MAX_REPLICA_LAG_MS:
         raise ReplicaLagError(
-            f"The lag of the readers is a whole number of milliseconds from 0 to {MOST_MS}."
+            f"The lag of the readers is a whole number of milliseconds from 0 to {MAX_REPLICA_LAG_MS}."
         )
     region.store.put(REGION, "replica-lag", {"milliseconds": milliseconds})
     for cluster in region.store.all(CLUSTER):
-        # A server that does not answer now gets it when it is next told to follow its writer.
+        # A server that doesn't respond now gets the setting when it is next repointed to its writer.
         with suppress(ClusterError):
-            region.plane_of(cluster).set_replica_lag(milliseconds)
+            region.cluster_data_plane(cluster).set_replica_lag(milliseconds)
     return milliseconds

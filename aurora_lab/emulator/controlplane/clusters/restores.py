@@ -1,4 +1,4 @@
-"""RestoreDBClusterFromSnapshot and RestoreDBClusterToPointInTime: each creates a new cluster (FACTS 11.3)."""
+"""RestoreDBClusterFromSnapshot and RestoreDBClusterToPointInTime. Both create a new cluster (FACTS 11.3)."""
 
 from __future__ import annotations
 
@@ -7,26 +7,23 @@ from datetime import UTC, datetime
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.clusters.actions import put_new_cluster
-from aurora_lab.emulator.controlplane.clusters.auto_pause import rouse
-from aurora_lab.emulator.controlplane.clusters.deletion import get_retained
-from aurora_lab.emulator.controlplane.clusters.documents import (
-    get_cluster,
-    members,
-    name_insights_key,
-    show_cluster,
-    window,
+from aurora_lab.emulator.controlplane.clusters.actions import store_new_cluster
+from aurora_lab.emulator.controlplane.clusters.auto_pause import resume_for_admin_action
+from aurora_lab.emulator.controlplane.clusters.backups import restorable_time_range
+from aurora_lab.emulator.controlplane.clusters.deletion import get_retained_backup
+from aurora_lab.emulator.controlplane.clusters.documents import format_cluster, get_cluster, load_instances
+from aurora_lab.emulator.controlplane.clusters.monitoring import resolve_insights_kms_key
+from aurora_lab.emulator.controlplane.clusters.request_rules import (
+    RESTORE_FROM_SNAPSHOT,
+    RESTORE_TO_POINT_IN_TIME,
+    without_no_op_values,
 )
-from aurora_lab.emulator.controlplane.clusters.requests import (
-    FROM_SNAPSHOT,
-    TO_POINT_IN_TIME,
-    check_creation,
-    unusual,
-)
-from aurora_lab.emulator.controlplane.clusters.snapshots import SnapshotKeeper, get_snapshot
-from aurora_lab.emulator.controlplane.engines.known import engine_of
-from aurora_lab.emulator.controlplane.metadata.engines import check_engine
-from aurora_lab.emulator.controlplane.metadata.tags import tags_of
+from aurora_lab.emulator.controlplane.clusters.snapshot_controller import ClusterSnapshotController
+from aurora_lab.emulator.controlplane.clusters.snapshots import get_cluster_snapshot
+from aurora_lab.emulator.controlplane.clusters.validation import validate_new_cluster_settings
+from aurora_lab.emulator.controlplane.engines.registry import get_engine
+from aurora_lab.emulator.controlplane.metadata.engines import require_aurora_engine
+from aurora_lab.emulator.controlplane.metadata.tags import list_tags
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER,
     Cluster,
@@ -35,32 +32,34 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     is_cluster,
 )
 from aurora_lab.emulator.controlplane.state import common as rules
-from aurora_lab.emulator.controlplane.state.common import identifier as checked_name
-from aurora_lab.emulator.controlplane.state.common import major
-from aurora_lab.emulator.controlplane.state.keys import name_key, require_key
-from aurora_lab.emulator.controlplane.state.part import Actions
-from aurora_lab.emulator.controlplane.state.region_state import LOST, RegionState
+from aurora_lab.emulator.controlplane.state import validation
+from aurora_lab.emulator.controlplane.state.common import major_version
+from aurora_lab.emulator.controlplane.state.component import Actions
+from aurora_lab.emulator.controlplane.state.kms_keys import require_accessible_key, resolve_kms_key_param
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE_STATUSES
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier as checked_name
 from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.runtime.versions import parse_version
 
 FULL_COPY, CLONE = "full-copy", "copy-on-write"
-MOST_CLONES = 15
-"""The number of copy-on-write clones of one volume; the next one is a full copy (FACTS 11.8)."""
-RESTORABLE = frozenset({"available", "stopped", "failing-over", "modifying", "starting", "stopping"})
+MAX_CLONES = 15
+"""The limit on copy-on-write clones of one volume. Further clones are full copies (FACTS 11.8)."""
+RESTORABLE_STATUSES = frozenset({"available", "stopped", "failing-over", "modifying", "starting", "stopping"})
 
 
 class RestoreActions(Actions):
-    """Creates clusters from backups and clones, without instances until CreateDBInstance is called."""
+    """Creates clusters from backups or as clones. They have no instances until CreateDBInstance is called."""
 
     def restore_db_cluster_from_snapshot(
-        self, *, DBClusterIdentifier: str, SnapshotIdentifier: str, Engine: str, **asked: Any
+        self, *, DBClusterIdentifier: str, SnapshotIdentifier: str, Engine: str, **params: Any
     ) -> dict[str, Any]:
-        """Create a cluster with the data of a snapshot, manual or automated."""
+        """Create a cluster from a manual or automated snapshot."""
         region = self.region
-        FROM_SNAPSHOT.reject_unsupported(unusual(asked))
+        RESTORE_FROM_SNAPSHOT.reject_unsupported(without_no_op_values(params))
         identifier = checked_name(DBClusterIdentifier, "DBClusterIdentifier")
-        check_engine(Engine)
-        snapshot = get_snapshot(region, SnapshotIdentifier)
+        require_aurora_engine(Engine)
+        snapshot = get_cluster_snapshot(region, SnapshotIdentifier)
         if Engine != snapshot["Engine"]:
             raise rules.invalid_parameter_combination(
                 f"A snapshot of {snapshot['Engine']} cannot be restored as {Engine}."
@@ -75,11 +74,13 @@ class RestoreActions(Actions):
         if snapshot["SnapshotType"] == "automated":
             restore.update(resource=snapshot["DbClusterResourceId"], until=snapshot["_lab"]["at"])
         database = snapshot["_lab"]["database"]
-        if asked.pop("DatabaseName", None) not in (None, database):
-            raise rules.not_offered("A DatabaseName other than the snapshot's")
-        wanted = merged(region, snapshot, {"Port": snapshot["Port"], **asked}, database)
-        cluster = put_new_cluster(region, identifier, wanted, restore)
-        return {"DBCluster": show_cluster(region, cluster)}
+        if params.pop("DatabaseName", None) not in (None, database):
+            raise validation.unsupported_error("A DatabaseName other than the snapshot's")
+        cluster_params = build_restore_params(
+            region, snapshot, {"Port": snapshot["Port"], **params}, database
+        )
+        cluster = store_new_cluster(region, identifier, cluster_params, restore)
+        return {"DBCluster": format_cluster(region, cluster)}
 
     def restore_db_cluster_to_point_in_time(
         self,
@@ -90,23 +91,25 @@ class RestoreActions(Actions):
         SourceDbClusterResourceId: str | None = None,
         RestoreToTime: datetime | str | None = None,
         UseLatestRestorableTime: bool = False,
-        **asked: Any,
+        **params: Any,
     ) -> dict[str, Any]:
-        """Create a cluster with another one's past data, or a clone of it (FACTS 11.2, 11.4, 11.8)."""
+        """Create a cluster from another cluster's data at a point in time, or as a clone (FACTS 11.2, 11.4, 11.8)."""
         region = self.region
-        TO_POINT_IN_TIME.reject_unsupported(unusual(asked))
+        RESTORE_TO_POINT_IN_TIME.reject_unsupported(without_no_op_values(params))
         identifier = checked_name(DBClusterIdentifier, "DBClusterIdentifier")
-        kind = RestoreType or FULL_COPY
-        if kind not in (FULL_COPY, CLONE):
+        restore_type = RestoreType or FULL_COPY
+        if restore_type not in (FULL_COPY, CLONE):
             raise rules.invalid_parameter_value(
-                f"Invalid restore type {kind}: it must be {FULL_COPY} or {CLONE}."
+                f"Invalid restore type {restore_type}: it must be {FULL_COPY} or {CLONE}."
             )
-        if RestoreToTime is not None and (UseLatestRestorableTime or kind == CLONE):
-            other = "UseLatestRestorableTime" if UseLatestRestorableTime else f"RestoreType {CLONE}"
+        if RestoreToTime is not None and (UseLatestRestorableTime or restore_type == CLONE):
+            conflicting_param = (
+                "UseLatestRestorableTime" if UseLatestRestorableTime else f"RestoreType {CLONE}"
+            )
             raise rules.invalid_parameter_combination(
-                f"RestoreToTime cannot be specified together with {other}."
+                f"RestoreToTime cannot be specified together with {conflicting_param}."
             )
-        if RestoreToTime is None and not UseLatestRestorableTime and kind == FULL_COPY:
+        if RestoreToTime is None and not UseLatestRestorableTime and restore_type == FULL_COPY:
             raise rules.invalid_parameter_combination(
                 "Either RestoreToTime or UseLatestRestorableTime must be specified."
             )
@@ -114,130 +117,149 @@ class RestoreActions(Actions):
             raise rules.invalid_parameter_combination(
                 "Either SourceDBClusterIdentifier or SourceDbClusterResourceId must be specified."
             )
-        source = self._source(SourceDBClusterIdentifier, SourceDbClusterResourceId)
-        living = source if is_cluster(source) else None
-        # A cluster without its key has only its backup.
-        possible = RESTORABLE if kind == CLONE else RESTORABLE | LOST
-        if living and living["Status"] not in possible:
+        source = self._get_restore_source(SourceDBClusterIdentifier, SourceDbClusterResourceId)
+        live_cluster = source if is_cluster(source) else None
+        # A cluster without its KMS key can be restored from its backup, but not cloned.
+        allowed_statuses = (
+            RESTORABLE_STATUSES if restore_type == CLONE else RESTORABLE_STATUSES | KEY_INACCESSIBLE_STATUSES
+        )
+        if live_cluster and live_cluster["Status"] not in allowed_statuses:
             raise aws_error(
                 "InvalidDBClusterStateFault",
-                f"DB cluster {source['DBClusterIdentifier']} is in {living['Status']} state: "
+                f"DB cluster {source['DBClusterIdentifier']} is in {live_cluster['Status']} state: "
                 "it must be available.",
             )
-        if living:
-            rules.require_volume(living, "A restore")
-        if asked.get("KmsKeyId") and not source["StorageEncrypted"]:
+        if live_cluster:
+            validation.require_volume(live_cluster, "A restore")
+        if params.get("KmsKeyId") and not source["StorageEncrypted"]:
             raise rules.invalid_parameter_combination(
                 "KmsKeyId cannot be specified when the source DB cluster is not encrypted: restore a snapshot of it."
             )
         restore: Document = {"resource": source["DbClusterResourceId"], "until": None}
-        group = self._clone_group(source, living) if kind == CLONE else None
-        if group is not None:
-            restore["clone"] = group
+        clone_group = self._choose_clone_group(source, live_cluster) if restore_type == CLONE else None
+        if clone_group is not None:
+            restore["clone"] = clone_group
         elif RestoreToTime is not None:
-            restore["until"] = self._moment(source, RestoreToTime, living)
+            restore["until"] = self._resolve_restore_time(source, RestoreToTime, live_cluster)
         private: Mapping[str, Any] = source["_lab"]
-        database = (living.get("DatabaseName") if living else None) or private.get("database")
-        if not asked.get("Tags"):
-            # UG `aurora-pitr`; the backup of a deleted cluster doesn't have them.
-            asked["Tags"] = tags_of(region, source["DBClusterArn"])
-        wanted = merged(region, source, asked, database)
-        cluster = put_new_cluster(region, identifier, wanted, restore)
-        if group is not None:
+        database = (live_cluster.get("DatabaseName") if live_cluster else None) or private.get("database")
+        if not params.get("Tags"):
+            # Tags default to the source's (UG `aurora-pitr`). The backup of a deleted cluster has none.
+            params["Tags"] = list_tags(region, source["DBClusterArn"])
+        cluster_params = build_restore_params(region, source, params, database)
+        cluster = store_new_cluster(region, identifier, cluster_params, restore)
+        if clone_group is not None:
 
-            def clone(item: Cluster) -> None:
-                item["CloneGroupId"] = group
+            def mark_as_clone(item: Cluster) -> None:
+                item["CloneGroupId"] = clone_group
                 item["_lab"]["clone_of"] = source["DbClusterResourceId"]
 
-            cluster = region.update(CLUSTER, cluster["DBClusterIdentifier"], clone) or cluster
+            cluster = (
+                region.update_document(CLUSTER, cluster["DBClusterIdentifier"], mark_as_clone) or cluster
+            )
             with region.store.transaction():
                 current = get_cluster(region, source["DBClusterIdentifier"])
-                rouse(region, current)
-                current["CloneGroupId"] = group
+                resume_for_admin_action(region, current)
+                current["CloneGroupId"] = clone_group
                 region.store.put(CLUSTER, current["DBClusterIdentifier"], current)
-        region.wake(source["DBClusterIdentifier"])
-        return {"DBCluster": show_cluster(region, cluster)}
+        region.wake_cluster(source["DBClusterIdentifier"])
+        return {"DBCluster": format_cluster(region, cluster)}
 
-    def _source(self, identifier: str | None, resource: str | None) -> Cluster | RetainedBackup:
-        """The source cluster, or the backup of a deleted one."""
+    def _get_restore_source(
+        self, identifier: str | None, resource_id: str | None
+    ) -> Cluster | RetainedBackup:
+        """Return the source cluster or, if it is deleted, its retained backup."""
         if identifier is not None:
             return get_cluster(self.region, identifier)
-        assert resource is not None
+        assert resource_id is not None
         for cluster in self.region.store.all(CLUSTER):
-            if cluster["DbClusterResourceId"].lower() == resource.lower():
+            if cluster["DbClusterResourceId"].lower() == resource_id.lower():
                 return cluster
-        return get_retained(self.region, resource)
+        return get_retained_backup(self.region, resource_id)
 
-    def _clone_group(self, source: ClusterSource, living: Cluster | None) -> str | None:
-        """The group that a clone joins; None for a full copy. Raises InvalidDBClusterStateFault."""
+    def _choose_clone_group(self, source: ClusterSource, live_cluster: Cluster | None) -> str | None:
+        """Return the clone group to join, or None if a full copy is needed. Raise InvalidDBClusterStateFault."""
         region = self.region
-        if living is None or not members(region, living):
+        if live_cluster is None or not load_instances(region, live_cluster):
             raise aws_error(
                 "InvalidDBClusterStateFault",
                 f"DB cluster {source['DBClusterIdentifier']} has no DB instance: it cannot be cloned.",
             )
-        resource = source["DbClusterResourceId"]
-        clones = [item for item in region.store.all(CLUSTER) if item["_lab"].get("clone_of") == resource]
-        group = str(living.get("CloneGroupId") or resource.removeprefix("cluster-"))
-        return group if len(clones) < MOST_CLONES else None
+        resource_id = source["DbClusterResourceId"]
+        clones = [item for item in region.store.all(CLUSTER) if item["_lab"].get("clone_of") == resource_id]
+        group = str(live_cluster.get("CloneGroupId") or resource_id.removeprefix("cluster-"))
+        return group if len(clones) < MAX_CLONES else None
 
-    def _moment(self, source: ClusterSource, wanted: datetime | str, living: Cluster | None) -> float:
-        """RestoreToTime in seconds since the epoch. Raises InvalidRestoreFault outside the window."""
+    def _resolve_restore_time(
+        self, source: ClusterSource, restore_time: datetime | str, live_cluster: Cluster | None
+    ) -> float:
+        """Return RestoreToTime in seconds since the epoch. Raise InvalidRestoreFault if it is outside the window."""
         region = self.region
-        moment = datetime.fromisoformat(wanted) if isinstance(wanted, str) else wanted
-        until = (moment if moment.tzinfo else moment.replace(tzinfo=UTC)).timestamp()
-        if living:
-            found = window(region, living)
-            # A past moment is in the backup within a second or two; the restore waits for that.
+        target_time = datetime.fromisoformat(restore_time) if isinstance(restore_time, str) else restore_time
+        until = (target_time if target_time.tzinfo else target_time.replace(tzinfo=UTC)).timestamp()
+        if live_cluster:
+            time_range = restorable_time_range(region, live_cluster)
+            # Any past time reaches the backup within a second or two, and the restore waits for that.
             latest = datetime.now(UTC).timestamp()
         else:
-            found = region.part(SnapshotKeeper).archive(source["DbClusterResourceId"]).restore_window()
-            latest = found[1] if found else 0.0
-        if found is None or not found[0] <= until <= latest:
+            time_range = (
+                region.component(ClusterSnapshotController)
+                .retained_archive(source["DbClusterResourceId"])
+                .restore_window()
+            )
+            latest = time_range[1] if time_range else 0.0
+        if time_range is None or not time_range[0] <= until <= latest:
             raise aws_error(
                 "InvalidRestoreFault",
-                f"RestoreToTime {moment.isoformat()} is not between EarliestRestorableTime and "
+                f"RestoreToTime {target_time.isoformat()} is not between EarliestRestorableTime and "
                 f"LatestRestorableTime of {source['DBClusterIdentifier']}.",
             )
         return until
 
 
-def merged(
-    region: RegionState, source: ClusterSource, asked: dict[str, Any], database: str | None
+def build_restore_params(
+    region: RegionState, source: ClusterSource, params: dict[str, Any], database: str | None
 ) -> dict[str, Any]:
-    """The parameters of the new cluster: those of the request, and those that a restore keeps.
+    """Return the new cluster's parameters: the request's, merged with those inherited from the source.
 
-    Parameter group, subnet group and security groups are the defaults (FACTS 11.3), for a point in time also
-    the port. The encryption stays, with the same key unless another is named (FACTS 11.13, 11.16).
+    The parameter group, subnet group and security groups aren't inherited (FACTS 11.3), nor is the port in a
+    point-in-time restore. Encryption is, with the same key unless the request names another (FACTS 11.13, 11.16).
     """
-    wanted = {
+    cluster_params = {
         "BackupRetentionPeriod": source["BackupRetentionPeriod"],
         "PreferredBackupWindow": source.get("PreferredBackupWindow"),
         "StorageEncrypted": source["StorageEncrypted"],
-        **asked,
+        **params,
         "MasterUsername": source["MasterUsername"],
         "MasterUserPassword": source["_lab"]["master_password"],
         "DatabaseName": database,
-        "EngineVersion": _version(region, source["EngineVersion"], asked.get("EngineVersion")),
+        "EngineVersion": _resolve_restore_version(
+            region, source["EngineVersion"], params.get("EngineVersion")
+        ),
     }
-    require_key(region, source)
-    name_key(region, wanted)
-    name_insights_key(region, wanted)
-    if not wanted.get("KmsKeyId") and source.get("KmsKeyId"):
-        wanted["KmsKeyId"] = source["KmsKeyId"]
-    check_creation(wanted)
-    return wanted
+    require_accessible_key(region, source)
+    resolve_kms_key_param(region, cluster_params)
+    resolve_insights_kms_key(region, cluster_params)
+    if not cluster_params.get("KmsKeyId") and source.get("KmsKeyId"):
+        cluster_params["KmsKeyId"] = source["KmsKeyId"]
+    validate_new_cluster_settings(cluster_params)
+    return cluster_params
 
 
-def _version(region: RegionState, has: str, asked: str | None) -> str:
-    """The new cluster's version: its source's, or a later minor one. Raises InvalidParameterCombination."""
-    engine = engine_of(has)
-    if asked in (None, has, major(has)):
-        return engine.present(region.engines, has)
-    engine.require("another version", f"Another engine version than {has}, which the data has,")
-    if major(asked) != major(has) or parse_version(asked) <= parse_version(has):
+def _resolve_restore_version(region: RegionState, source_version: str, requested: str | None) -> str:
+    """Return the source's version, or a requested later minor version. Raise InvalidParameterCombination."""
+    engine = get_engine(source_version)
+    if requested in (None, source_version, major_version(source_version)):
+        return engine.effective_version(region.engines, source_version)
+    engine.require_feature(
+        "another version", f"Another engine version than {source_version}, which the data has,"
+    )
+    if major_version(requested) != major_version(source_version) or parse_version(requested) <= parse_version(
+        source_version
+    ):
         raise rules.invalid_parameter_combination(
-            f"What is restored has engine version {has}. The new cluster can have that or a later {major(has)}; "
+            f"What is restored has engine version {source_version}. The new cluster can have that or a later "
+            f"{major_version(source_version)}; "
             "to another major version, upgrade it afterwards."
         )
-    return engine.installed(region.engines, asked)
+    return engine.resolve_and_install(region.engines, requested)

@@ -1,1 +1,1 @@
-"""The threads that make servers match the documents: one for each cluster and family of RDS instances."""
+"""Controllers: threads that make servers match documents, one per cluster or RDS replication group."""

@@ -1,390 +1,239 @@
-"""Serverless v2 in a cluster: the capacity of each serverless instance follows what its server really uses.
+"""Serverless v2: scales each serverless instance to its server's real usage, and tracks idle times.
 
-`models/serverless.py` has the rule. It runs for each second of the lab clock, on the latest measurement,
-since servers are measured once in a real second. The capacity goes to the instance's curve in the state file
-(CapacityLog), to CloudWatch (`ServerlessDatabaseCapacity` in ACUs, `ACUUtilization` in percent of the
-maximum, FACTS 5.21: a point each lab minute, with its average, minimum and maximum), and to the server, if
-the runtime can limit it: a container gets that much CPU and memory, an embedded server is not limited.
+The scaling rule is in `models/serverless.py`. It runs once per lab second on the latest measurement, because servers
+are measured only once per real second. The resulting capacity goes to:
+
+- the instance's capacity curve in the state file (`capacity_log.py`).
+- CloudWatch, as `ServerlessDatabaseCapacity` in ACUs and `ACUUtilization` in percent of the maximum (FACTS 5.21).
+  Each lab minute has one point with average, minimum and maximum.
+- the server, if the runtime can limit it. A container gets that much CPU and memory. An embedded server isn't
+  limited.
 """
 
 from __future__ import annotations
 
 import math
-import threading
 import time
-from dataclasses import dataclass
 from time import monotonic
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
-from aurora_lab.emulator.controlplane.controllers.meters import SAMPLE_LAB_SECONDS, about_instance
-from aurora_lab.emulator.controlplane.metadata.engines import (
-    DEFAULT_PLATFORM_VERSION,
-    instance_class,
-    is_serverless,
+from aurora_lab.emulator.controlplane.controllers.capacity_log import CapacityLog
+from aurora_lab.emulator.controlplane.controllers.metrics_collector import (
+    SAMPLE_INTERVAL_LAB_SECONDS,
+    instance_dimensions,
 )
+from aurora_lab.emulator.controlplane.metadata.engines import DEFAULT_PLATFORM_VERSION
+from aurora_lab.emulator.controlplane.metadata.instance_classes import is_serverless, vcpus_and_memory
 from aurora_lab.emulator.controlplane.resources.documents import Cluster, Instance
-from aurora_lab.emulator.controlplane.state.metrics import Spread
-from aurora_lab.emulator.controlplane.state.pauses import asleep
-from aurora_lab.emulator.controlplane.state.region_state import LOST, RegionState
-from aurora_lab.emulator.controlplane.store import Document, Kind, Store
+from aurora_lab.emulator.controlplane.state.auto_pause import is_paused
+from aurora_lab.emulator.controlplane.state.metrics import StatisticSet
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE_STATUSES
 from aurora_lab.emulator.dataplane.plane import ClusterPlane
 from aurora_lab.emulator.dataplane.types import Measurement
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, Server
 from aurora_lab.models import serverless
-from aurora_lab.models.serverless import (
-    BYTES_PER_ACU,
-    FOLLOWING_TIERS,
-    VCPUS_PER_ACU,
-    Bounds,
-    Load,
-    Point,
-    State,
-    acu_seconds,
-)
+from aurora_lab.models.serverless import BYTES_PER_ACU, FOLLOWING_TIERS, VCPUS_PER_ACU, Bounds, Load, State
 
 if TYPE_CHECKING:
-    from aurora_lab.emulator.controlplane.controllers.meters import Used
+    from aurora_lab.emulator.controlplane.controllers.metrics_collector import CpuUsage
 
 
-LEAST_VCPUS = 0.25
-"""The lowest limit of a server: with less, it could not answer the region in time under load."""
-USED_UP = 0.9
-"""The share of its limit from which a server counts as throttled."""
+MIN_VCPUS = 0.25
+"""The lowest CPU limit. With less, a loaded server couldn't answer the region's queries in time."""
+THROTTLED_FRACTION = 0.9
+"""A server that uses this fraction of its CPU limit counts as throttled."""
 
 
-class Scaling:
-    """The capacities of one cluster's serverless instances. Only `acus`, `enforced` and `curves` may be called
-    from any thread; the rest is for the cluster's worker.
+class ServerlessScaler:
+    """Sets the capacity of one cluster's serverless instances.
+
+    Any thread may call `current_acus`, `is_limit_enforced` and `capacity_log.curves`. Only the controller calls the
+    rest.
     """
 
     def __init__(self, region: RegionState, resource_id: str) -> None:
         self._region = region
-        self.log = CapacityLog(region.store, resource_id)
+        self.capacity_log = CapacityLog(region.store, resource_id)
         self._states: dict[str, State] = {}
         self._loads: dict[str, Load] = {}
         self._limits: dict[str, tuple[Server, float]] = {}
-        self._spreads: dict[str, Spread] = {}
-        self._at: float | None = None
-        self._rest = 0.0
+        self._statistics: dict[str, StatisticSet] = {}
+        self._last_tick: float | None = None
+        self._fractional_second = 0.0
         self._next_sample = 0.0
 
-    def acus(self, resource: str) -> float | None:
-        """The present capacity of an instance; None if it isn't serverless."""
-        state = self._states.get(resource)
+    def current_acus(self, resource_id: str) -> float | None:
+        """Return the instance's capacity, or None if it isn't serverless."""
+        state = self._states.get(resource_id)
         return state.acus if state is not None else None
 
-    def enforced(self, resource: str) -> bool:
-        """Whether the instance's server is limited to its capacity."""
-        return resource in self._limits
+    def is_limit_enforced(self, resource_id: str) -> bool:
+        """Return whether the runtime limits the instance's server to its capacity."""
+        return resource_id in self._limits
 
-    def measured(self, resource: str, found: Measurement, used: Used) -> None:
-        """Record what a serverless instance's server uses."""
-        if not used.seconds:
+    def record_usage(self, resource_id: str, measurement: Measurement, usage: CpuUsage) -> None:
+        """Record a serverless instance's load for the next adjustment."""
+        if not usage.seconds:
             return
-        limit = _vcpus(self._limits[resource][1]) if resource in self._limits else None
-        throttled = limit is not None and used.vcpus >= USED_UP * limit
-        self._loads[resource] = Load(used.vcpus, found.memory, found.connections, throttled)
+        limit = _vcpu_limit(self._limits[resource_id][1]) if resource_id in self._limits else None
+        throttled = limit is not None and usage.vcpus >= THROTTLED_FRACTION * limit
+        self._loads[resource_id] = Load(usage.vcpus, measurement.memory, measurement.connections, throttled)
 
-    def adjust(
+    def adjust_capacities(
         self, plane: ClusterPlane, cluster: Cluster, instances: list[Instance], writer: Instance | None
     ) -> None:
-        """Set the capacity of each serverless instance."""
+        """Advance each serverless instance's capacity by the lab seconds since the last call."""
         members = {item["DbiResourceId"]: item for item in instances if is_serverless(item)}
-        for gone in [name for name in self._states if name not in members]:
-            self._end(gone)
+        for removed in [name for name in self._states if name not in members]:
+            self._remove_instance(removed)
         if not members:
-            self._at = None
+            self._last_tick = None
             return
-        seconds = self._lab_seconds()
-        # The writer first, because others follow it.
-        for item in sorted(members.values(), key=lambda item: item["DbiResourceId"] != _resource(writer)):
-            self._adjust(plane, cluster, item, writer, seconds)
+        seconds = self._elapsed_lab_seconds()
+        # Adjust the writer first, because readers may follow its capacity.
+        for item in sorted(members.values(), key=lambda item: item["DbiResourceId"] != _resource_id(writer)):
+            self._adjust_instance(plane, cluster, item, writer, seconds)
         if monotonic() >= self._next_sample:
-            self._next_sample = monotonic() + self._region.clock.real(SAMPLE_LAB_SECONDS)
-            for resource, item in members.items():
-                self._sample(cluster, item, self._spreads.pop(resource, None))
+            self._next_sample = monotonic() + self._region.clock.to_real_seconds(SAMPLE_INTERVAL_LAB_SECONDS)
+            for resource_id, item in members.items():
+                self._record_metrics(cluster, item, self._statistics.pop(resource_id, None))
 
     def close(self) -> None:
-        """Record that the servers have been stopped: from now on, nothing is used."""
-        for resource in list(self._states):
-            self._end(resource)
+        """Record a capacity of zero for all instances, after their servers have stopped."""
+        for resource_id in list(self._states):
+            self._remove_instance(resource_id)
 
-    def _lab_seconds(self) -> int:
-        """The whole seconds of the lab clock since the last call."""
+    def _elapsed_lab_seconds(self) -> int:
+        """Return the whole lab seconds since the last call."""
         now = monotonic()
-        passed = (now - self._at) * self._region.clock.scale + self._rest if self._at is not None else 0.0
-        self._at, self._rest = now, passed % 1.0
-        return int(passed)
+        elapsed = (
+            (now - self._last_tick) * self._region.clock.scale + self._fractional_second
+            if self._last_tick is not None
+            else 0.0
+        )
+        self._last_tick, self._fractional_second = now, elapsed % 1.0
+        return int(elapsed)
 
-    def _adjust(
-        self, plane: ClusterPlane, cluster: Cluster, item: Instance, writer: Instance | None, seconds: int
+    def _adjust_instance(
+        self, plane: ClusterPlane, cluster: Cluster, instance: Instance, writer: Instance | None, seconds: int
     ) -> None:
-        resource, name, scale = item["DbiResourceId"], item["DBInstanceIdentifier"], self._region.clock.scale
-        server = plane.find_server(resource)
-        before = self._states.get(resource) or State(self.log.last(resource) or 0.0)
-        later, changes = before, list[tuple[int, float]]()
-        if asleep(item) or item["DBInstanceStatus"] in LOST | {"creating", "stopped"}:
-            self._loads.pop(resource, None)
-            later, changes = State(0.0), [(seconds, 0.0)]
+        resource_id, name, scale = (
+            instance["DbiResourceId"],
+            instance["DBInstanceIdentifier"],
+            self._region.clock.scale,
+        )
+        server = plane.find_server(resource_id)
+        before = self._states.get(resource_id) or State(self.capacity_log.last_acus(resource_id) or 0.0)
+        after, changes = before, list[tuple[int, float]]()
+        if is_paused(instance) or instance["DBInstanceStatus"] in KEY_INACCESSIBLE_STATUSES | {
+            "creating",
+            "stopped",
+        }:
+            self._loads.pop(resource_id, None)
+            after, changes = State(0.0), [(seconds, 0.0)]
         elif server is not None:
-            allowed = self._bounds(cluster, item, writer)
-            if before.acus == 0:  # It starts, or starts again.
-                later, changes = State(allowed.floor), [(seconds, allowed.floor)]
+            bounds = self._capacity_bounds(cluster, instance, writer)
+            if before.acus == 0:  # The instance is starting or resuming.
+                after, changes = State(bounds.floor), [(seconds, bounds.floor)]
             else:
-                need = serverless.needed(self._loads.get(resource, Load()), before.acus)
-                later, changes = serverless.run(before, need, allowed, seconds)
-            self._limit(resource, server, later.acus)
+                needed_acus = serverless.needed(self._loads.get(resource_id, Load()), before.acus)
+                after, changes = serverless.run(before, needed_acus, bounds, seconds)
+            self._apply_limit(resource_id, server, after.acus)
         now = time.time()
         for second, acus in changes:
-            self.log.note(resource, name, now - (seconds - second) / scale, acus, scale)
-        self.log.note(resource, name, now, later.acus, scale)
-        self._states[resource] = later
-        self._spreads.setdefault(resource, Spread()).add(
-            before.acus if changes else later.acus, changes, seconds
+            self.capacity_log.record(resource_id, name, now - (seconds - second) / scale, acus, scale)
+        self.capacity_log.record(resource_id, name, now, after.acus, scale)
+        self._states[resource_id] = after
+        self._statistics.setdefault(resource_id, StatisticSet()).add(
+            before.acus if changes else after.acus, changes, seconds
         )
 
-    def _bounds(self, cluster: Cluster, item: Instance, writer: Instance | None) -> Bounds:
+    def _capacity_bounds(self, cluster: Cluster, instance: Instance, writer: Instance | None) -> Bounds:
         scaling = cluster.get("ServerlessV2ScalingConfiguration") or {"MinCapacity": 0.5, "MaxCapacity": 1.0}
-        following = None
-        if writer is not None and item["PromotionTier"] in FOLLOWING_TIERS:
-            resource = _resource(writer)
-            if is_serverless(writer) and resource != item["DbiResourceId"]:
-                following = self.acus(resource)
+        writer_acus = None
+        if writer is not None and instance["PromotionTier"] in FOLLOWING_TIERS:
+            resource_id = _resource_id(writer)
+            if is_serverless(writer) and resource_id != instance["DbiResourceId"]:
+                writer_acus = self.current_acus(resource_id)
             elif not is_serverless(writer):
-                _, memory = instance_class(writer["DBInstanceClass"]) or (0, 0)
-                following = memory / BYTES_PER_ACU
+                _, memory = vcpus_and_memory(writer["DBInstanceClass"]) or (0, 0)
+                writer_acus = memory / BYTES_PER_ACU
         platform = int(cluster.get("ServerlessV2PlatformVersion") or DEFAULT_PLATFORM_VERSION)
-        return serverless.bounds(scaling["MinCapacity"], scaling["MaxCapacity"], following, platform)
+        return serverless.bounds(scaling["MinCapacity"], scaling["MaxCapacity"], writer_acus, platform)
 
-    def _limit(self, resource: str, server: Server, acus: float) -> None:
-        known = self._limits.get(resource)
-        if known is not None and known[0] is server and known[1] == acus:
+    def _apply_limit(self, resource_id: str, server: Server, acus: float) -> None:
+        applied = self._limits.get(resource_id)
+        if applied is not None and applied[0] is server and applied[1] == acus:
             return
         try:
-            limited = server.set_resource_limits(_vcpus(acus), int(acus * BYTES_PER_ACU))
+            limited = server.set_resource_limits(_vcpu_limit(acus), int(acus * BYTES_PER_ACU))
         except RuntimeUnavailableError:
             limited = False
         if limited:
-            self._limits[resource] = (server, acus)
+            self._limits[resource_id] = (server, acus)
         else:
-            self._limits.pop(resource, None)
+            self._limits.pop(resource_id, None)
 
-    def _sample(self, cluster: Cluster, item: Instance, spread: Spread | None) -> None:
-        if spread is None or not spread.count:
+    def _record_metrics(self, cluster: Cluster, instance: Instance, statistics: StatisticSet | None) -> None:
+        if statistics is None or not statistics.count:
             return
         maximum = float((cluster.get("ServerlessV2ScalingConfiguration") or {}).get("MaxCapacity", 1.0))
-        note, about = self._region.metrics.note, about_instance(cluster, item)
-        note("ServerlessDatabaseCapacity", spread.average, "Count", *about, spread=spread)
-        share = spread.times(100 / maximum)
-        note("ACUUtilization", share.average, "Percent", *about, spread=share)
+        record, dimensions = self._region.metrics.record, instance_dimensions(cluster, instance)
+        record("ServerlessDatabaseCapacity", statistics.average, "Count", *dimensions, spread=statistics)
+        utilization = statistics.scaled_by(100 / maximum)
+        record("ACUUtilization", utilization.average, "Percent", *dimensions, spread=utilization)
 
-    def _end(self, resource: str) -> None:
-        self.log.end(resource, time.time())
-        for kept in (self._states, self._loads, self._limits, self._spreads):
-            kept.pop(resource, None)
+    def _remove_instance(self, resource_id: str) -> None:
+        self.capacity_log.record_stop(resource_id, time.time())
+        for by_resource in (self._states, self._loads, self._limits, self._statistics):
+            by_resource.pop(resource_id, None)
 
 
-def _resource(instance: Instance | None) -> str:
+def _resource_id(instance: Instance | None) -> str:
     return str(instance["DbiResourceId"]) if instance is not None else ""
 
 
-def _vcpus(acus: float) -> float:
-    return max(LEAST_VCPUS, acus * VCPUS_PER_ACU)
+def _vcpu_limit(acus: float) -> float:
+    return max(MIN_VCPUS, acus * VCPUS_PER_ACU)
 
 
-# The capacity of each serverless instance over time, in the state file: the basis of the bill.
-#
-# An instance's curve is stored in documents of kind `Capacity`, some hundred points in each, whose ids begin with the
-# instance's resource id. A point holds until the next one, the last one until `until`, which is updated from time to
-# time while the instance lives: time in which no region ran is not counted. If there are too many documents, the
-# oldest are deleted, but their total is kept.
+class IdleTimeTracker:
+    """Tracks how long each of a cluster's instances has been idle, for auto-pause (FACTS 5.14).
 
-KIND: Final = Kind[Document]("Capacity")
-POINTS_EACH = 200
-"""Points in one document."""
-DOCUMENTS_KEPT = 100
-"""Documents kept for each instance."""
-WRITE_SECONDS = 10.0
-"""Real seconds after which an unchanged capacity is written again."""
-GAP_SECONDS = 60.0
-"""If a region was stopped for more real seconds than this, they are not counted."""
-
-
-@dataclass(frozen=True, slots=True)
-class Curve:
-    """The capacity of one instance over time."""
-
-    resource: str
-    instance: str
-    """The instance's identifier."""
-    points: tuple[Point, ...]
-    until: float
-    """The end of the last point, in seconds since the epoch."""
-    forgotten_acu_seconds: float = 0.0
-    """The total of the points that are no longer kept, in ACUs times seconds of the lab clock."""
-
-    def acu_seconds(self, since: float = 0.0, until: float | None = None) -> float:
-        """ACUs times seconds of the lab clock, between two moments (real seconds since the epoch)."""
-        end = self.until if until is None else min(until, self.until)
-        return acu_seconds(self.points, end, since) + (self.forgotten_acu_seconds if since == 0 else 0.0)
-
-
-class CapacityLog:
-    """Writes the curves of one cluster's instances. Safe to share between threads."""
-
-    def __init__(self, store: Store, cluster: str) -> None:
-        """`cluster` is the cluster's resource id."""
-        self._store, self._cluster = store, cluster
-        self._lock = threading.Lock()
-        self._documents: dict[str, list[str]] = {}
-        self._newest: dict[str, Document] = {}
-        self._written: dict[str, float] = {}
-        """The end of the last point that the state file has, by instance."""
-        for name, document in _stored(store, cluster):
-            self._documents.setdefault(document["resource"], []).append(name)
-            self._newest[document["resource"]] = document
-            self._written[document["resource"]] = document["until"]
-
-    def last(self, resource: str) -> float | None:
-        """The last known ACUs of an instance; None if there are none."""
-        with self._lock:
-            newest = self._newest.get(resource)
-            return newest["points"][-1][1] if newest is not None else None
-
-    def note(self, resource: str, instance: str, at: float, acus: float, scale: float) -> None:
-        """Record that from `at` on, an instance has `acus`, while the lab clock runs at `scale`."""
-        with self._lock:
-            newest = self._newest.get(resource)
-            if newest is not None:
-                at = max(at, newest["points"][-1][0])
-                if at - newest["until"] > GAP_SECONDS and newest["points"][-1][1]:
-                    newest["points"].append([newest["until"], 0.0, newest["points"][-1][2]])
-                if newest["points"][-1][1:] == [acus, scale]:
-                    newest["until"] = max(at, newest["until"])
-                    if newest["until"] - self._written[resource] > WRITE_SECONDS:
-                        self._put(resource)
-                    return
-            if newest is None or len(newest["points"]) >= POINTS_EACH:
-                newest = self._turn(resource, instance, at)
-            newest["points"].append([at, acus, scale])
-            newest.update(until=max(at, newest["until"]), instance=instance)
-            self._put(resource)
-
-    def end(self, resource: str, at: float) -> None:
-        """Record that an instance has no capacity anymore: it was stopped, or isn't serverless now."""
-        with self._lock:
-            newest = self._newest.get(resource)
-        if newest is not None:
-            self.note(resource, newest["instance"], at, 0.0, newest["points"][-1][2])
-
-    def curves(self) -> list[Curve]:
-        """The present curves."""
-        with self._lock:
-            for resource, newest in self._newest.items():
-                if self._store.get(KIND, newest["id"]) is not None:
-                    self._put(resource)
-        return curves(self._store, self._cluster)
-
-    def _turn(self, resource: str, instance: str, at: float) -> Document:
-        """Begin a new document; the previous one ends at the same moment."""
-        names = self._documents.setdefault(resource, [])
-        if names:
-            self._newest[resource]["until"] = at
-            self._put(resource)
-        number = int(names[-1].rpartition("/")[2]) + 1 if names else 0
-        names.append(f"{resource}/{number:06d}")
-        new: Document = {
-            "id": names[-1],
-            "resource": resource,
-            "instance": instance,
-            "cluster": self._cluster,
-            "points": [],
-            "until": at,
-        }
-        self._newest[resource] = new
-        while len(names) > DOCUMENTS_KEPT:
-            self._forget(names.pop(0), names[0])
-        return new
-
-    def _forget(self, name: str, successor: str) -> None:
-        oldest, heir = self._store.get(KIND, name), self._store.get(KIND, successor)
-        if oldest is not None and heir is not None:
-            heir["forgotten"] = _curve([oldest]).acu_seconds()
-            with self._store.transaction():
-                self._store.put(KIND, successor, heir)
-                self._store.delete(KIND, name)
-
-    def _put(self, resource: str) -> None:
-        newest = self._newest[resource]
-        self._store.put(KIND, newest["id"], newest)
-        self._written[resource] = newest["until"]
-
-
-def curves(store: Store, cluster: str) -> list[Curve]:
-    """The curves of every instance that the cluster (by its resource id) has or had."""
-    found: dict[str, list[Document]] = {}
-    for _, document in _stored(store, cluster):
-        found.setdefault(document["resource"], []).append(document)
-    return [_curve(documents) for documents in found.values()]
-
-
-def forget_curves(store: Store, cluster: str) -> None:
-    """Remove all curves of a deleted cluster."""
-    for name, _ in _stored(store, cluster):
-        store.delete(KIND, name)
-
-
-def _stored(store: Store, cluster: str) -> list[tuple[str, Document]]:
-    """The documents of a cluster with their ids, those of each instance in order of time."""
-    found: list[tuple[str, Document]] = [
-        (document["id"], document) for document in store.all(KIND) if document["cluster"] == cluster
-    ]
-    return found
-
-
-def _curve(documents: list[Document]) -> Curve:
-    points = tuple(Point(*point) for document in documents for point in document["points"])
-    last = documents[-1]
-    forgotten = documents[0].get("forgotten", 0.0)
-    return Curve(last["resource"], last["instance"], points, last["until"], forgotten)
-
-
-# How long each instance of a cluster has been idle (FACTS 5.14).
-
-
-class IdleTimes:
-    """The idle times of one cluster's instances. `idle` may be called from any thread."""
+    Any thread may call `idle_lab_seconds`.
+    """
 
     def __init__(self, region: RegionState) -> None:
         self._region = region
-        self._since: dict[str, float] = {}
+        self._idle_since: dict[str, float] = {}
 
-    def measured(self, instance: Instance, connections: int) -> None:
-        """Note how many client connections a serverless instance had when it was measured."""
-        resource = instance["DbiResourceId"]
+    def record_connections(self, instance: Instance, connections: int) -> None:
+        """Record the number of client connections that a measurement found."""
+        resource_id = instance["DbiResourceId"]
         if connections:
-            # Good until the next measurement, however long that takes.
-            self._since[resource] = math.inf
-        elif self._open(instance) or self._since.get(resource, math.inf) == math.inf:
-            self._since[resource] = monotonic()
+            # Count as busy until the next measurement, however long that takes.
+            self._idle_since[resource_id] = math.inf
+        elif self._has_open_connections(instance) or self._idle_since.get(resource_id, math.inf) == math.inf:
+            self._idle_since[resource_id] = monotonic()
 
-    def forget(self, resource: str) -> None:
-        """Start over for an instance: it has not been idle."""
-        self._since.pop(resource, None)
+    def reset(self, resource_id: str) -> None:
+        """Restart the instance's idle time."""
+        self._idle_since.pop(resource_id, None)
 
-    def idle(self, instance: Instance) -> float:
-        """The seconds of the lab clock for which an instance has had no connection, and nobody wanted one."""
-        since = self._since.get(instance["DbiResourceId"])
-        # Checked now, too: on a busy machine, the last measurement may be some time ago.
-        if since is None or asleep(instance) or self._open(instance):
+    def idle_lab_seconds(self, instance: Instance) -> float:
+        """Return the lab seconds since the instance last had a connection or a connection attempt."""
+        since = self._idle_since.get(instance["DbiResourceId"])
+        # Also check open connections: on a busy machine, the last measurement may be old.
+        if since is None or is_paused(instance) or self._has_open_connections(instance):
             return 0.0
-        touched = self._region.sleepers.touched(instance["DBInstanceIdentifier"])
-        return max(0.0, monotonic() - max(since, touched)) * self._region.clock.scale
+        last_attempt = self._region.paused_instances.last_connection_attempt(instance["DBInstanceIdentifier"])
+        return max(0.0, monotonic() - max(since, last_attempt)) * self._region.clock.scale
 
-    def disturbed(self, instance: Instance, since: float) -> bool:
-        """Whether a client has connected, or tried to, since a moment of the monotonic clock."""
-        touched = self._region.sleepers.touched(instance["DBInstanceIdentifier"])
-        return touched >= since or self._open(instance)
+    def has_activity_since(self, instance: Instance, since: float) -> bool:
+        """Return whether a client is connected, or has tried to connect since the monotonic time `since`."""
+        last_attempt = self._region.paused_instances.last_connection_attempt(instance["DBInstanceIdentifier"])
+        return last_attempt >= since or self._has_open_connections(instance)
 
-    def _open(self, instance: Instance) -> bool:
+    def _has_open_connections(self, instance: Instance) -> bool:
         return bool(self._region.router.statistics().open.get(instance["DBInstanceIdentifier"]))

@@ -1,4 +1,7 @@
-"""Runs one statement in MySQL. What AWS's guide leaves open is as with MySQL's JDBC driver, whose types it names."""
+"""The Data API session for MySQL, with its statement parser and column types (UG `data-api-operations`).
+
+Where AWS's guide is silent, this follows MySQL's JDBC driver, whose types the guide names.
+"""
 
 from __future__ import annotations
 
@@ -16,29 +19,34 @@ from pymysql.constants import CLIENT, CR, ER, FIELD_TYPE, FLAG
 from pymysql.cursors import SSCursor
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
-from aurora_lab.emulator.controlplane.data_api.session import CONNECT_SECONDS, Done, Login, Session
-from aurora_lab.emulator.controlplane.data_api.values import (
+from aurora_lab.emulator.controlplane.data_api.column_types import ColumnType
+from aurora_lab.emulator.controlplane.data_api.errors import (
+    SERVICE,
+    database_error,
+    statement_timeout_error,
+    unsupported_result_error,
+    validation_error,
+)
+from aurora_lab.emulator.controlplane.data_api.records import LONG_RANGE, FieldConverter, Row
+from aurora_lab.emulator.controlplane.data_api.session import (
+    CONNECT_TIMEOUT_SECONDS,
+    ConnectionParams,
+    DataApiSession,
+    StatementResult,
+)
+from aurora_lab.emulator.controlplane.data_api.statements import (
     BOOL,
     BYTEA,
     FLOAT8,
-    HINTS,
     INT8,
-    LONGS,
-    SERVICE,
-    Fields,
-    Row,
+    TYPE_HINT_OIDS,
+    ParameterValue,
     Statement,
-    Type,
-    Value,
-    by_name,
-    database_error,
-    invalid,
-    too_slow,
-    unsupported,
+    parse_parameters,
 )
 from aurora_lab.emulator.controlplane.pgwire.sql_lexer import Token
 
-_TOKEN = re.compile(
+_TOKEN_PATTERN = re.compile(
     r"""
       (?P<space>\s+|(?:\#|--(?=\s|$))[^\n]*|/\*(?!!).*?\*/)  # MySQL runs what is in /*! */
     | (?P<string>'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*")
@@ -48,191 +56,17 @@ _TOKEN = re.compile(
     """,
     re.VERBOSE | re.DOTALL,
 )
-ROUTINES = frozenset({"procedure", "function", "trigger", "event"})
-LABELED = frozenset({"begin", "loop", "repeat", "while"})
-"""What may follow a label and its colon in a routine."""
-DECIMAL = re.compile(r"[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)([eE][+-]?[0-9]+)?")
+ROUTINE_KEYWORDS = frozenset({"procedure", "function", "trigger", "event"})
+LABELED_KEYWORDS = frozenset({"begin", "loop", "repeat", "while"})
+"""The keywords that may follow `label:` in a routine."""
+DECIMAL_PATTERN = re.compile(r"[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)([eE][+-]?[0-9]+)?")
 
-
-class MySqlStatement(Statement):
-    def _scan(self) -> Iterator[Token]:
-        for found in _TOKEN.finditer(self.sql):
-            if found.lastgroup != "space":
-                yield Token(found.lastgroup or "other", found[0].lower(), *found.span())
-
-    def _is_routine(self, words: Sequence[str]) -> bool:
-        """If a second statement follows a routine, the server refuses both."""
-        return words[0] in ("create", "alter", "/") and not ROUTINES.isdisjoint(words)
-
-    def bind(self, parameters: Sequence[Mapping[str, Any]]) -> tuple[str, list[Value]]:
-        """The text with `%s` wherever a parameter is named, and a value for each of those."""
-        given, values = by_name(parameters), []
-        text, end = [], 0
-        for start, name in self._named():
-            if name in given:
-                text.append(self.sql[end:start])
-                values.append(given[name])
-                end = start + 1 + len(name)
-            elif not (self._has_body and name.lower() in LABELED):
-                raise invalid(f"Cannot find parameter: {name}")
-        return " %s".join(part.replace("%", "%%") for part in (*text, self.sql[end:])), values
-
-
-class MySqlSession(Session):
-    statement = MySqlStatement
-
-    def __init__(self, login: Login, limit: float) -> None:
-        super().__init__(login, limit)
-        self._in_transaction = False
-        try:
-            self._connection = _connect(login)
-        except pymysql.Error as error:
-            if error.args[0] >= CR.CR_ERROR_FIRST and not getattr(error, "sqlstate", None):
-                raise aws_error("DatabaseUnavailableException", str(error.args[-1]), SERVICE) from error
-            raise _told_by(error) from error
-
-    def run(self, text: str, values: Sequence[Value], *, only_reads: bool = False) -> Done:
-        sql, began = text % tuple(map(self._literal, values)), monotonic()
-        # MySQL's own limit is only for SELECT. PyMySQL has no public way to change this one.
-        vars(self._connection).update(_read_timeout=self.limit or None)
-        try:
-            return self._run(sql, may_end=only_reads and not self._in_transaction).checked()
-        except pymysql.Error as error:
-            if self.closed and self.limit and monotonic() - began >= self.limit:
-                self._kill()
-                raise too_slow() from error
-            if error.args[0] == ER.LOCK_DEADLOCK:
-                self.close()  # MySQL has rolled the transaction back: its rest must not be committed
-            raise _told_by(error) from error
-
-    def _run(self, sql: str, *, may_end: bool) -> Done:
-        """The first result; a procedure may have more."""
-        cursor, done = SSCursor(self._connection), Done()
-        cursor.execute(sql)
-        result = vars(cursor)["_result"]  # `description` lacks flags, tables and character sets
-        try:
-            if cursor.description is None:
-                done.changed = cursor.rowcount
-                done.generated = [{"longValue": cursor.lastrowid}] if cursor.lastrowid else []
-            else:
-                done.columns, done.is_query = result.fields, True
-                for row in cursor.fetchall_unbuffered():
-                    if not done.add(row) and may_end:
-                        self.close()  # This ends the statement, the only one in its session.
-                        return done
-            while cursor.nextset():
-                for _ in cursor.fetchall_unbuffered():
-                    pass
-        finally:
-            if (last := vars(cursor)["_result"]) is not None:
-                last.unbuffered_active = False  # otherwise, PyMySQL reads on when it is collected
-            vars(cursor)["connection"] = None
-        return done
-
-    def _literal(self, value: Value) -> str:
-        if value.data is None:
-            return "NULL"
-        if value.oid == BYTEA:
-            return f"_binary X'{value.data.hex()}'"
-        text = value.data.decode()
-        if value.oid == BOOL:
-            return "TRUE" if text == "t" else "FALSE"
-        if value.oid == FLOAT8:
-            if not isfinite(float(text)):
-                raise invalid("MySQL has no NaN and no Infinity.")
-            return text if "e" in text else f"{text}e0"
-        if value.oid in (INT8, HINTS["DECIMAL"]):
-            if not DECIMAL.fullmatch(text):
-                raise database_error(f'Cannot parse DECIMAL parameter: "{text}".')
-            return text
-        return str(self._connection.escape(text))
-
-    def _kill(self) -> None:
-        """End the statement of the closed connection: MySQL would run it to its end, and commit it."""
-        with suppress(pymysql.Error), _connect(self.login) as other:
-            other.query(f"KILL {self._connection.thread_id()}")  # type: ignore[no-untyped-call]
-
-    def records(self, done: Done, options: Mapping[str, str]) -> list[Row]:
-        names = [_type_name(column) for column in done.columns or ()]
-        kinds = [_KINDS.get(name.removesuffix(" UNSIGNED")) for name in names]
-        types = [
-            Type(kind[1]) if kind else Type(name, is_sent=False)
-            for name, kind in zip(names, kinds, strict=True)
-        ]
-        rows = [
-            [_as_postgresql(*each) for each in zip(row, types, done.columns or (), strict=True)]
-            for row in done.rows
-        ]
-        records = Fields(options).records(types, rows)
-        if any(field.get("longValue", 0) not in LONGS for record in records for field in record):
-            raise unsupported(
-                "The result contains a number that is too large for a long: ask for longReturnType STRING."
-            )
-        return records
-
-    def metadata(self, done: Done) -> list[dict[str, Any]]:
-        return [_metadata(column) for column in done.columns or ()]
-
-    def begin(self) -> None:
-        """Not by BEGIN: after DDL, which commits, each further statement would be committed, too."""
-        self.run("SET autocommit = 0", ())
-        self._in_transaction = True
-
-    @contextmanager
-    def without_limit(self) -> Iterator[None]:
-        usual, self.limit = self.limit, 0
-        try:
-            yield
-        finally:
-            self.limit = usual
-
-    @property
-    def closed(self) -> bool:
-        return not self._connection.open
-
-    def close(self) -> None:
-        with suppress(pymysql.Error, OSError):
-            self._connection.close()
-
-
-def _connect(login: Login) -> Connection[Any]:
-    """A connection whose rows are bytes. Raises pymysql.Error."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # the region connects to itself
-    return pymysql.connect(
-        host=login.address,
-        port=login.port,
-        user=login.user,
-        password=login.password.encode(),
-        database=login.database or None,
-        ssl=context,
-        connect_timeout=CONNECT_SECONDS,
-        read_timeout=CONNECT_SECONDS,
-        program_name="rds-data-api",
-        charset="utf8mb4",
-        use_unicode=False,
-        conv={},
-        client_flag=CLIENT.FOUND_ROWS,
-        autocommit=True,
-    )
-
-
-def _told_by(error: pymysql.Error) -> AwsError:
-    """MySQL's error, with the number and SQLSTATE that programs look for."""
-    if not error.args[0]:
-        return database_error("The connection to the database was closed.")
-    state = getattr(error, "sqlstate", None) or "08S01"
-    return database_error(f"{error.args[-1]}; Error code: {error.args[0]}; SQLState: {state}")
-
-
-# MySQL's types in the Data API (UG `data-api-operations`).
-
-BINARY = 63
-"""The number of the character set of bytes, and of numbers."""
-CHARACTER_BYTES = 4
-"""What a character counts in the length of a column, in a session with utf8mb4."""
-NO_SCALE = 31
-_KINDS: Mapping[str, tuple[int, str]] = {
+BINARY_CHARSET = 63
+"""The id of the character set that binary and numeric columns have."""
+BYTES_PER_CHARACTER = 4
+"""A column's length counts this many bytes for each character, in a session with utf8mb4."""
+NOT_FIXED_DEC = 31
+_SUPPORTED_TYPES: Mapping[str, tuple[int, str]] = {
     "BIT": (-7, "bool"),
     "TINYINT": (-6, "int8"),
     "SMALLINT": (5, "int8"),
@@ -255,8 +89,8 @@ _KINDS: Mapping[str, tuple[int, str]] = {
     "TIMESTAMP": (93, "text"),
     "NULL": (0, "text"),
 }
-"""The types that a result may contain: their number in `java.sql.Types`, and their converter in `Fields`."""
-_NUMBERS = {
+"""For each type, its number in java.sql.Types and the key of its converter in `FieldConverter`."""
+_NUMERIC_TYPE_NAMES = {
     FIELD_TYPE.TINY: "TINYINT",
     FIELD_TYPE.SHORT: "SMALLINT",
     FIELD_TYPE.INT24: "MEDIUMINT",
@@ -266,45 +100,225 @@ _NUMBERS = {
     FIELD_TYPE.DOUBLE: "DOUBLE",
     FIELD_TYPE.NEWDECIMAL: "DECIMAL",
 }
-_STRINGS = {
+_STRING_TYPE_NAMES = {
     FIELD_TYPE.STRING: ("CHAR", "BINARY"),
     FIELD_TYPE.VAR_STRING: ("VARCHAR", "VARBINARY"),
     **dict.fromkeys(range(FIELD_TYPE.TINY_BLOB, FIELD_TYPE.BLOB + 1), ("TEXT", "BLOB")),
 }
-_OTHERS = {
+_OTHER_TYPE_NAMES = {
     getattr(FIELD_TYPE, name): name
     for name in ("BIT", "JSON", "DATE", "TIME", "DATETIME", "TIMESTAMP", "NULL", "YEAR", "GEOMETRY")
 }
+
+
+class MySqlStatement(Statement):
+    def _tokenize(self) -> Iterator[Token]:
+        for match in _TOKEN_PATTERN.finditer(self.sql):
+            if match.lastgroup != "space":
+                yield Token(match.lastgroup or "other", match[0].lower(), *match.span())
+
+    def _defines_routine(self, words: Sequence[str]) -> bool:
+        """Return whether the statement defines a routine. If another statement follows it, the server rejects both."""
+        return words[0] in ("create", "alter", "/") and not ROUTINE_KEYWORDS.isdisjoint(words)
+
+    def bind_parameters(self, parameters: Sequence[Mapping[str, Any]]) -> tuple[str, list[ParameterValue]]:
+        """Return the SQL with a `%s` for each use of a parameter, and a value for each `%s`."""
+        values_by_name, values = parse_parameters(parameters), []
+        pieces, end = [], 0
+        for start, name in self._find_placeholders():
+            if name in values_by_name:
+                pieces.append(self.sql[end:start])
+                values.append(values_by_name[name])
+                end = start + 1 + len(name)
+            elif not (self._has_body and name.lower() in LABELED_KEYWORDS):
+                raise validation_error(f"Cannot find parameter: {name}")
+        return " %s".join(piece.replace("%", "%%") for piece in (*pieces, self.sql[end:])), values
+
+
+class MySqlSession(DataApiSession):
+    statement_class = MySqlStatement
+
+    def __init__(self, login: ConnectionParams, timeout_seconds: float) -> None:
+        super().__init__(login, timeout_seconds)
+        self._in_transaction = False
+        try:
+            self._connection = _connect(login)
+        except pymysql.Error as error:
+            if error.args[0] >= CR.CR_ERROR_FIRST and not getattr(error, "sqlstate", None):
+                raise aws_error("DatabaseUnavailableException", str(error.args[-1]), SERVICE) from error
+            raise _translate_mysql_error(error) from error
+
+    def execute(
+        self, text: str, values: Sequence[ParameterValue], *, is_read_only: bool = False
+    ) -> StatementResult:
+        sql, began = text % tuple(map(self._format_literal, values)), monotonic()
+        # MySQL's timeout applies only to SELECT, so use the read timeout. PyMySQL has no public way to change it.
+        vars(self._connection).update(_read_timeout=self.timeout_seconds or None)
+        try:
+            return self._fetch_result(
+                sql, can_abort=is_read_only and not self._in_transaction
+            ).validate_size()
+        except pymysql.Error as error:
+            if self.closed and self.timeout_seconds and monotonic() - began >= self.timeout_seconds:
+                self._kill_statement()
+                raise statement_timeout_error() from error
+            if error.args[0] == ER.LOCK_DEADLOCK:
+                # MySQL has rolled the transaction back, so its remaining statements must not be committed.
+                self.close()
+            raise _translate_mysql_error(error) from error
+
+    def _fetch_result(self, sql: str, *, can_abort: bool) -> StatementResult:
+        """Run `sql` and return its first result. A procedure's further results are discarded."""
+        cursor, result = SSCursor(self._connection), StatementResult()
+        cursor.execute(sql)
+        raw_result = vars(cursor)["_result"]  # `description` lacks flags, tables and character sets
+        try:
+            if cursor.description is None:
+                result.changed_rows = cursor.rowcount
+                result.generated_fields = [{"longValue": cursor.lastrowid}] if cursor.lastrowid else []
+            else:
+                result.columns, result.is_query = raw_result.fields, True
+                for row in cursor.fetchall_unbuffered():
+                    if not result.add_row(row) and can_abort:
+                        self.close()  # Closing cancels the statement, which is the only one in its session.
+                        return result
+            while cursor.nextset():
+                for _ in cursor.fetchall_unbuffered():
+                    pass
+        finally:
+            if (last_result := vars(cursor)["_result"]) is not None:
+                last_result.unbuffered_active = False  # or PyMySQL reads on when collected
+            vars(cursor)["connection"] = None
+        return result
+
+    def _format_literal(self, value: ParameterValue) -> str:
+        if value.data is None:
+            return "NULL"
+        if value.oid == BYTEA:
+            return f"_binary X'{value.data.hex()}'"
+        text = value.data.decode()
+        if value.oid == BOOL:
+            return "TRUE" if text == "t" else "FALSE"
+        if value.oid == FLOAT8:
+            if not isfinite(float(text)):
+                raise validation_error("MySQL has no NaN and no Infinity.")
+            return text if "e" in text else f"{text}e0"
+        if value.oid in (INT8, TYPE_HINT_OIDS["DECIMAL"]):
+            if not DECIMAL_PATTERN.fullmatch(text):
+                raise database_error(f'Cannot parse DECIMAL parameter: "{text}".')
+            return text
+        return str(self._connection.escape(text))
+
+    def _kill_statement(self) -> None:
+        """Kill the closed connection's statement, which MySQL would otherwise complete and commit."""
+        with suppress(pymysql.Error), _connect(self.login) as connection:
+            connection.query(f"KILL {self._connection.thread_id()}")  # type: ignore[no-untyped-call]
+
+    def format_records(self, result: StatementResult, options: Mapping[str, str]) -> list[Row]:
+        names = [_type_name(column) for column in result.columns or ()]
+        mappings = [_SUPPORTED_TYPES.get(name.removesuffix(" UNSIGNED")) for name in names]
+        types = [
+            ColumnType(mapping[1]) if mapping else ColumnType(name, is_supported=False)
+            for name, mapping in zip(names, mappings, strict=True)
+        ]
+        rows = [
+            [_to_postgresql_text(*cell) for cell in zip(row, types, result.columns or (), strict=True)]
+            for row in result.rows
+        ]
+        records = FieldConverter(options).convert_rows(types, rows)
+        if any(field.get("longValue", 0) not in LONG_RANGE for record in records for field in record):
+            raise unsupported_result_error(
+                "The result contains a number that is too large for a long: ask for longReturnType STRING."
+            )
+        return records
+
+    def metadata(self, result: StatementResult) -> list[dict[str, Any]]:
+        return [_describe_column(column) for column in result.columns or ()]
+
+    def begin(self) -> None:
+        """Turn autocommit off. With BEGIN, DDL would end the transaction, and later statements would autocommit."""
+        self.execute("SET autocommit = 0", ())
+        self._in_transaction = True
+
+    @contextmanager
+    def without_timeout(self) -> Iterator[None]:
+        saved_timeout, self.timeout_seconds = self.timeout_seconds, 0
+        try:
+            yield
+        finally:
+            self.timeout_seconds = saved_timeout
+
+    @property
+    def closed(self) -> bool:
+        return not self._connection.open
+
+    def close(self) -> None:
+        with suppress(pymysql.Error, OSError):
+            self._connection.close()
+
+
+def _connect(login: ConnectionParams) -> Connection[Any]:
+    """Open a connection that returns values as bytes. Raises pymysql.Error."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # the region connects to itself
+    return pymysql.connect(
+        host=login.address,
+        port=login.port,
+        user=login.user,
+        password=login.password.encode(),
+        database=login.database or None,
+        ssl=context,
+        connect_timeout=CONNECT_TIMEOUT_SECONDS,
+        read_timeout=CONNECT_TIMEOUT_SECONDS,
+        program_name="rds-data-api",
+        charset="utf8mb4",
+        use_unicode=False,
+        conv={},
+        client_flag=CLIENT.FOUND_ROWS,
+        autocommit=True,
+    )
+
+
+def _translate_mysql_error(error: pymysql.Error) -> AwsError:
+    """Convert a MySQL error to the API's, with the error code and SQLSTATE that clients match on."""
+    if not error.args[0]:
+        return database_error("The connection to the database was closed.")
+    sqlstate = getattr(error, "sqlstate", None) or "08S01"
+    return database_error(f"{error.args[-1]}; Error code: {error.args[0]}; SQLState: {sqlstate}")
 
 
 def _type_name(column: Any) -> str:
     code, unsigned = column.type_code, column.flags & FLAG.UNSIGNED
     if code == FIELD_TYPE.TINY and column.length == 1 and not unsigned:
         return "BIT"  # BOOLEAN is TINYINT(1)
-    if code in _NUMBERS:
-        return _NUMBERS[code] + (" UNSIGNED" if unsigned else "")
-    return _STRINGS[code][column.charsetnr == BINARY] if code in _STRINGS else _OTHERS.get(code, "UNKNOWN")
+    if code in _NUMERIC_TYPE_NAMES:
+        return _NUMERIC_TYPE_NAMES[code] + (" UNSIGNED" if unsigned else "")
+    return (
+        _STRING_TYPE_NAMES[code][column.charsetnr == BINARY_CHARSET]
+        if code in _STRING_TYPE_NAMES
+        else _OTHER_TYPE_NAMES.get(code, "UNKNOWN")
+    )
 
 
-def _as_postgresql(raw: bytes | None, kind: Type, column: Any) -> bytes | None:
-    """A value as `Fields` reads it."""
-    if raw is not None and kind.name == "bool":
+def _to_postgresql_text(raw: bytes | None, column_type: ColumnType, column: Any) -> bytes | None:
+    """Return a value in PostgreSQL's text format, which `FieldConverter` expects."""
+    if raw is not None and column_type.name == "bool":
         return b"t" if (any(raw) if column.type_code == FIELD_TYPE.BIT else int(raw)) else b"f"
-    return b"\\x" + raw.hex().encode() if raw is not None and kind.name == "bytea" else raw
+    return b"\\x" + raw.hex().encode() if raw is not None and column_type.name == "bytea" else raw
 
 
-def _metadata(column: Any) -> dict[str, Any]:
+def _describe_column(column: Any) -> dict[str, Any]:
     name, precision = _type_name(column), column.length
-    is_signed = column.type_code in _NUMBERS and name != "BIT" and not column.flags & FLAG.UNSIGNED
-    scale = column.scale if column.scale < NO_SCALE else 0
-    if column.type_code in _STRINGS and column.charsetnr != BINARY:
-        precision //= CHARACTER_BYTES
+    is_signed = column.type_code in _NUMERIC_TYPE_NAMES and name != "BIT" and not column.flags & FLAG.UNSIGNED
+    scale = column.scale if column.scale < NOT_FIXED_DEC else 0
+    if column.type_code in _STRING_TYPE_NAMES and column.charsetnr != BINARY_CHARSET:
+        precision //= BYTES_PER_CHARACTER
     elif column.type_code == FIELD_TYPE.NEWDECIMAL:
         precision -= is_signed + bool(scale)  # the length counts sign and point
     return {
         "name": column.org_name or column.name,
         "label": column.name,
-        "type": _KINDS.get(name.removesuffix(" UNSIGNED"), (Type(name).java,))[0],
+        "type": _SUPPORTED_TYPES.get(name.removesuffix(" UNSIGNED"), (ColumnType(name).jdbc_type,))[0],
         "typeName": name,
         "tableName": column.org_table,
         "schemaName": "",
@@ -314,6 +328,6 @@ def _metadata(column: Any) -> dict[str, Any]:
         "isAutoIncrement": bool(column.flags & FLAG.AUTO_INCREMENT),
         "isSigned": is_signed,
         "isCurrency": False,
-        "isCaseSensitive": column.type_code in _STRINGS and bool(column.flags & FLAG.BINARY),
+        "isCaseSensitive": column.type_code in _STRING_TYPE_NAMES and bool(column.flags & FLAG.BINARY),
         "arrayBaseColumnType": 0,
     }

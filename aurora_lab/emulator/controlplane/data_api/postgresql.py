@@ -1,4 +1,4 @@
-"""Runs one statement in PostgreSQL: values are sent as text, and rows are returned as text, one by one."""
+"""The Data API session for PostgreSQL. Values are sent as text, and rows are fetched as text, one at a time."""
 
 from __future__ import annotations
 
@@ -10,32 +10,38 @@ import psycopg
 from psycopg import generators, pq
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.data_api.session import CONNECT_SECONDS, Done, Login, Session
-from aurora_lab.emulator.controlplane.data_api.values import (
-    OWN,
-    SERVICE,
-    TYPES,
-    Column,
-    Fields,
-    Row,
-    Type,
-    Value,
-    database_error,
-    metadata,
-    own_type,
-    told_by,
+from aurora_lab.emulator.controlplane.data_api.column_types import (
+    CUSTOM_TYPES_QUERY,
+    TYPES_BY_OID,
+    ColumnType,
+    ResultColumn,
+    build_column_metadata,
+    build_custom_type,
 )
+from aurora_lab.emulator.controlplane.data_api.errors import (
+    SERVICE,
+    database_error,
+    translate_postgresql_error,
+)
+from aurora_lab.emulator.controlplane.data_api.records import FieldConverter, Row
+from aurora_lab.emulator.controlplane.data_api.session import (
+    CONNECT_TIMEOUT_SECONDS,
+    ConnectionParams,
+    DataApiSession,
+    StatementResult,
+)
+from aurora_lab.emulator.controlplane.data_api.statements import ParameterValue
 
-REFUSED = {
+LOGIN_ERROR_SQLSTATES = {
     "password authentication failed": "28P01",
     "is not permitted to log in": "28000",
     "permission denied for database": "42501",
     "does not exist": "3D000",
     "too many connections": "53300",
 }
-"""The messages of refused logins, with their SQLSTATEs, which libpq does not report."""
-CHANGES = frozenset({"INSERT", "UPDATE", "DELETE", "MERGE"})
-TABLES = """
+"""The SQLSTATE for each message of a rejected login, because libpq doesn't report it."""
+DML_COMMAND_TAGS = frozenset({"INSERT", "UPDATE", "DELETE", "MERGE"})
+COLUMN_INFO_QUERY = """
     select a.attrelid, a.attnum, c.relname, a.attnotnull,
         a.attidentity <> '' or coalesce(pg_get_expr(d.adbin, d.adrelid) like 'nextval(%%', false)
     from pg_attribute a join pg_class c on c.oid = a.attrelid
@@ -46,9 +52,9 @@ TABLES = """
 Connection = psycopg.Connection[Any]
 
 
-class PostgreSqlSession(Session):
-    def __init__(self, login: Login, limit: float) -> None:
-        super().__init__(login, limit)
+class PostgreSqlSession(DataApiSession):
+    def __init__(self, login: ConnectionParams, timeout_seconds: float) -> None:
+        super().__init__(login, timeout_seconds)
         try:
             self._connection = psycopg.connect(
                 host=login.endpoint,
@@ -58,59 +64,69 @@ class PostgreSqlSession(Session):
                 password=login.password,
                 dbname=login.database,
                 sslmode="require",
-                connect_timeout=CONNECT_SECONDS,
+                connect_timeout=CONNECT_TIMEOUT_SECONDS,
                 application_name="rds-data-api",
-                # Values have one format, whatever the user's settings.
-                options=f"-c statement_timeout={int(1000 * limit)} -c datestyle=ISO -c bytea_output=hex",
+                # These settings fix the output format, whatever the user's defaults are.
+                options=f"-c statement_timeout={int(1000 * timeout_seconds)} -c datestyle=ISO -c bytea_output=hex",
                 client_encoding="UTF8",
                 autocommit=True,
             )
         except psycopg.OperationalError as error:
-            said = str(error).strip().rpartition("FATAL: ")[2].strip().splitlines()[0]
-            for words, state in REFUSED.items():
-                if words in said:
-                    raise database_error(f"ERROR: {said}; SQLState: {state}") from error
-            raise aws_error("DatabaseUnavailableException", said, SERVICE) from error
+            message = str(error).strip().rpartition("FATAL: ")[2].strip().splitlines()[0]
+            for fragment, sqlstate in LOGIN_ERROR_SQLSTATES.items():
+                if fragment in message:
+                    raise database_error(f"ERROR: {message}; SQLState: {sqlstate}") from error
+            raise aws_error("DatabaseUnavailableException", message, SERVICE) from error
 
-    def run(self, text: str, values: Sequence[Value], *, only_reads: bool = False) -> Done:
-        done = Done()
-        in_transaction = self._status != pq.TransactionStatus.IDLE
+    def execute(
+        self, text: str, values: Sequence[ParameterValue], *, is_read_only: bool = False
+    ) -> StatementResult:
+        result = StatementResult()
+        in_transaction = self._transaction_status != pq.TransactionStatus.IDLE
         try:
-            for result in _results(self._connection, text, values):
-                if result.nfields:
-                    done.columns = done.columns or _columns(result)
-                word, *_ = (result.command_status or b"").decode().split(" ")
-                done.is_query = word == "SELECT"
-                done.changed = (result.command_tuples or 0) if done.columns is None or word in CHANGES else 0
-                for row in range(result.ntuples):
-                    fits = done.add([result.get_value(row, column) for column in range(result.nfields)])
-                    if not fits and only_reads and not in_transaction:
-                        self.close()  # This ends the statement, the only one in its session.
-                        return done.checked()
+            for pg_result in _stream_results(self._connection, text, values):
+                if pg_result.nfields:
+                    result.columns = result.columns or _result_columns(pg_result)
+                command, *_ = (pg_result.command_status or b"").decode().split(" ")
+                result.is_query = command == "SELECT"
+                result.changed_rows = (
+                    (pg_result.command_tuples or 0)
+                    if result.columns is None or command in DML_COMMAND_TAGS
+                    else 0
+                )
+                for row in range(pg_result.ntuples):
+                    fits = result.add_row(
+                        [pg_result.get_value(row, column) for column in range(pg_result.nfields)]
+                    )
+                    if not fits and is_read_only and not in_transaction:
+                        self.close()  # Closing cancels the statement, which is the only one in its session.
+                        return result.validate_size()
         except psycopg.Error as error:
-            raise told_by(error) from error
-        return done.checked()
+            raise translate_postgresql_error(error) from error
+        return result.validate_size()
 
-    def records(self, done: Done, options: Mapping[str, str]) -> list[Row]:
-        return Fields(options).records(_types(self._connection, done.columns or ()), done.rows)
+    def format_records(self, result: StatementResult, options: Mapping[str, str]) -> list[Row]:
+        return FieldConverter(options).convert_rows(
+            _column_types(self._connection, result.columns or ()), result.rows
+        )
 
-    def metadata(self, done: Done) -> list[dict[str, Any]]:
-        columns = done.columns or ()
-        return _metadata(self._connection, columns, _types(self._connection, columns))
+    def metadata(self, result: StatementResult) -> list[dict[str, Any]]:
+        columns = result.columns or ()
+        return _describe_columns(self._connection, columns, _column_types(self._connection, columns))
 
     def begin(self) -> None:
-        self.run("BEGIN", ())
+        self.execute("BEGIN", ())
 
     @contextmanager
-    def without_limit(self) -> Iterator[None]:
-        if self._status == pq.TransactionStatus.INTRANS:
+    def without_timeout(self) -> Iterator[None]:
+        if self._transaction_status == pq.TransactionStatus.INTRANS:
             self._connection.execute("SET LOCAL statement_timeout TO 0")
         yield
-        if self._status == pq.TransactionStatus.INTRANS:
+        if self._transaction_status == pq.TransactionStatus.INTRANS:
             self._connection.execute("SET LOCAL statement_timeout TO DEFAULT")
 
     @property
-    def _status(self) -> int:
+    def _transaction_status(self) -> int:
         return self._connection.pgconn.transaction_status
 
     @property
@@ -122,58 +138,78 @@ class PostgreSqlSession(Session):
             self._connection.close()
 
 
-def _types(session: Connection, columns: Sequence[Column]) -> list[Type]:
-    unknown = [column.oid for column in columns if column.oid not in TYPES]
-    own = (
-        {oid: own_type(name, kind) for oid, name, kind in session.execute(OWN, [unknown])} if unknown else {}
+def _column_types(connection: Connection, columns: Sequence[ResultColumn]) -> list[ColumnType]:
+    unknown = [column.oid for column in columns if column.oid not in TYPES_BY_OID]
+    custom_types = (
+        {
+            oid: build_custom_type(name, kind)
+            for oid, name, kind in connection.execute(CUSTOM_TYPES_QUERY, [unknown])
+        }
+        if unknown
+        else {}
     )
-    return [TYPES.get(column.oid) or own[column.oid] for column in columns]
+    return [TYPES_BY_OID.get(column.oid) or custom_types[column.oid] for column in columns]
 
 
-def _metadata(session: Connection, columns: Sequence[Column], types: Sequence[Type]) -> list[dict[str, Any]]:
-    tables = list({column.table for column in columns if column.table})
-    about = (
-        {(table, place): more for table, place, *more in session.execute(TABLES, [tables])} if tables else {}
+def _describe_columns(
+    connection: Connection, columns: Sequence[ResultColumn], types: Sequence[ColumnType]
+) -> list[dict[str, Any]]:
+    tables = list({column.table_oid for column in columns if column.table_oid})
+    column_info = (
+        {
+            (table, position): info
+            for table, position, *info in connection.execute(COLUMN_INFO_QUERY, [tables])
+        }
+        if tables
+        else {}
     )
-    found = []
-    for column, kind in zip(columns, types, strict=True):
-        table, is_required, counts = about.get((column.table, column.place), ("", False, False))
-        found.append(metadata(column, kind, table, is_required=is_required, counts=counts))
-    return found
+    descriptions = []
+    for column, column_type in zip(columns, types, strict=True):
+        table, is_required, is_auto_increment = column_info.get(
+            (column.table_oid, column.column_number), ("", False, False)
+        )
+        descriptions.append(
+            build_column_metadata(
+                column, column_type, table, is_required=is_required, is_auto_increment=is_auto_increment
+            )
+        )
+    return descriptions
 
 
-def _results(session: Connection, text: str, values: Sequence[Value]) -> Iterator[pq.abc.PGresult]:
-    """A result for each row, then one with the command's status. Raises psycopg.Error."""
-    server = session.pgconn
-    server.send_query_params(
+def _stream_results(
+    connection: Connection, text: str, values: Sequence[ParameterValue]
+) -> Iterator[pq.abc.PGresult]:
+    """Run a statement. Yield a result for each row, then one with the command status. Raises psycopg.Error."""
+    pgconn = connection.pgconn
+    pgconn.send_query_params(
         text.encode(),
         [value.data for value in values],
         param_types=[value.oid for value in values],
         param_formats=[value.is_binary for value in values],
     )
-    server.set_single_row_mode()
-    # Not libpq's blocking calls: they hold Python's lock, which the way to the server may need (see
+    pgconn.set_single_row_mode()
+    # libpq's blocking calls would hold the GIL, which other threads on the path to the server may need (see
     # `iam_authentication`).
-    session.wait(generators.send(server))
-    while (result := session.wait(generators.fetch(server))) is not None:
+    connection.wait(generators.send(pgconn))
+    while (result := connection.wait(generators.fetch(pgconn))) is not None:
         if result.status == pq.ExecStatus.FATAL_ERROR:
-            while session.wait(generators.fetch(server)) is not None:
+            while connection.wait(generators.fetch(pgconn)) is not None:
                 pass
             raise psycopg.errors.error_from_result(result, encoding="utf-8")
         if result.status in (pq.ExecStatus.COPY_IN, pq.ExecStatus.COPY_OUT):
-            session.close()
+            connection.close()
             raise psycopg.NotSupportedError("COPY can't read from a client of the Data API, or write to it")
         yield result
 
 
-def _columns(result: pq.abc.PGresult) -> list[Column]:
+def _result_columns(result: pq.abc.PGresult) -> list[ResultColumn]:
     return [
-        Column(
-            (result.fname(place) or b"").decode(),
-            result.ftype(place),
-            result.fmod(place),
-            result.ftable(place),
-            result.ftablecol(place),
+        ResultColumn(
+            (result.fname(position) or b"").decode(),
+            result.ftype(position),
+            result.fmod(position),
+            result.ftable(position),
+            result.ftablecol(position),
         )
-        for place in range(result.nfields)
+        for position in range(result.nfields)
     ]

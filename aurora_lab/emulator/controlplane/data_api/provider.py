@@ -1,4 +1,7 @@
-"""The operations of the RDS Data API."""
+"""The actions of the RDS Data API, and the two RDS actions that enable and disable it for a cluster.
+
+The `RequestRules` below say how each request parameter is treated.
+"""
 
 from __future__ import annotations
 
@@ -10,107 +13,32 @@ from functools import partial
 from pkgutil import resolve_name
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
+from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
-from aurora_lab.emulator.controlplane.clusters.auto_pause import rouse
-from aurora_lab.emulator.controlplane.data_api.session import LONGEST_SECONDS, Login, Session
-from aurora_lab.emulator.controlplane.data_api.transactions import Transactions
-from aurora_lab.emulator.controlplane.data_api.values import (
-    SERVICE,
-    Statement,
-    as_json,
-    bad_request,
-    invalid,
-    too_slow,
+from aurora_lab.emulator.controlplane.data_api.connect import open_session
+from aurora_lab.emulator.controlplane.data_api.errors import (
+    bad_request_error,
+    statement_timeout_error,
+    validation_error,
 )
-from aurora_lab.emulator.controlplane.engines.known import ENGINES, engine_of
-from aurora_lab.emulator.controlplane.managed_passwords import BadSecretError, NoSecretError, login_in
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, Cluster
-from aurora_lab.emulator.controlplane.state.common import ENGINE, own_name
-from aurora_lab.emulator.controlplane.state.part import Actions
-from aurora_lab.emulator.controlplane.state.pauses import pause_state
-from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.data_api.records import format_records_as_json
+from aurora_lab.emulator.controlplane.data_api.session import STATEMENT_TIMEOUT_SECONDS, DataApiSession
+from aurora_lab.emulator.controlplane.data_api.statements import Statement
+from aurora_lab.emulator.controlplane.data_api.transactions import DataApiTransactions
+from aurora_lab.emulator.controlplane.engines.registry import ENGINES, get_engine
+from aurora_lab.emulator.controlplane.resources.documents import CLUSTER
+from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
+from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL
+from aurora_lab.emulator.controlplane.state.component import Actions
 
-# The operations.
-
-Answer = dict[str, Any]
-
-# How each request parameter for the Data API is treated; see `RequestRules`.
+Response = dict[str, Any]
 
 PRODUCT = "the Data API"
-_LOGIN = "resourceArn secretArn database"
-
-# Finds the cluster of a Data API request by its ARN, and the user and password by their secret.
-
-
-def connect(
-    region: RegionState, resource: str, secret: str, database: str | None, *, limit: float = LONGEST_SECONDS
-) -> Session:
-    """An autocommit session of the secret's user at a cluster's writer. Raises AwsError.
-
-    `limit`: seconds for a statement; 0 for none.
-    """
-    cluster = _cluster(region, resource)
-    user, password = _login(region, secret)
-    host, port = region.router_address
-    engine = engine_of(cluster)
-    if engine.greets:  # the router can't read a name, so the endpoint has an address or a port of its own
-        host, port = region.router.socket_addresses()[cluster["Endpoint"]]
-    elif cluster["Port"] in region.router.ports():
-        port = cluster["Port"]
-    database = database or cluster.get("DatabaseName") or engine.first_database
-    session: Session = resolve_name(engine.data_api_kind)(
-        Login(cluster["Endpoint"], host, port, user, password, database), limit
-    )
-    return session
-
-
-def _cluster(region: RegionState, resource: str) -> Cluster:
-    """The cluster, if it can be used now. Raises AwsError."""
-    if not resource.startswith("arn:"):
-        raise invalid(f"Invalid cluster arn: {resource}")
-    cluster = region.store.get(CLUSTER, own_name(region, "cluster", resource))
-    if cluster is None or cluster["DBClusterArn"] != resource or not cluster["HttpEndpointEnabled"]:
-        raise _not_enabled(resource)
-    if cluster["_lab"].get("renamed"):
-        raise _not_enabled(
-            resource, " It knows the cluster by its old name: disable it, and enable it again."
-        )
-    name = cluster["DBClusterIdentifier"]
-    writer = region.store.get(INSTANCE, cluster["_lab"]["writer"] or "")
-    if writer is None:
-        raise aws_error("DatabaseNotFoundException", f"DB cluster {name} has no DB instance.", SERVICE)
-    if pause_state(writer) is not None:
-        rouse(region, cluster)
-        region.wake(name)
-        raise aws_error(
-            "DatabaseResumingException",
-            f"The Aurora DB instance {writer['DBInstanceIdentifier']} is resuming after being auto-paused. "
-            "Please wait a few seconds and try again.",
-            SERVICE,
-        )
-    return cluster
-
-
-def _not_enabled(resource: str, more: str = "") -> AwsError:
-    return aws_error(
-        "HttpEndpointNotEnabledException",
-        f"HttpEndpoint is not enabled for resource {resource}.{more}",
-        SERVICE,
-    )
-
-
-def _login(region: RegionState, name: str) -> tuple[str, str]:
-    try:
-        return login_in(region, name)
-    except NoSecretError as error:
-        raise aws_error("SecretsErrorException", str(error), SERVICE) from error
-    except BadSecretError as error:
-        raise aws_error("InvalidSecretException", str(error), SERVICE) from error
+_COMMON_PARAMS = "resourceArn secretArn database"
 
 
 class DataApiProvider(Actions):
-    """Each statement has a session of its own, unless it belongs to a transaction."""
+    """The Data API's actions. Each statement gets a new session, unless it is part of a transaction."""
 
     def execute_statement(
         self,
@@ -126,28 +54,35 @@ class DataApiProvider(Actions):
         continueAfterTimeout: bool = False,
         resultSetOptions: Mapping[str, str] | None = None,
         formatRecordsAs: str = "NONE",
-    ) -> Answer:
-        _refuse_schema(schema)
-        statement = self._statement(sql, resourceArn, transactionId)
-        text, values = statement.bind(parameters)
+    ) -> Response:
+        _reject_schema_param(schema)
+        statement = self._parse_statement(sql, resourceArn, transactionId)
+        text, values = statement.bind_parameters(parameters)
 
-        def answer(session: Session) -> Answer:
-            done = session.run(text, values, only_reads=statement.only_reads)
-            shown: Answer = {"numberOfRecordsUpdated": done.changed}
-            if done.columns is None:
-                return {**shown, "generatedFields": done.generated}
-            records = session.records(done, resultSetOptions or {})
-            if formatRecordsAs == "JSON" and done.is_query:
-                return {**shown, "formattedRecords": as_json([each.name for each in done.columns], records)}
+        def execute(session: DataApiSession) -> Response:
+            result = session.execute(text, values, is_read_only=statement.is_read_only)
+            response: Response = {"numberOfRecordsUpdated": result.changed_rows}
+            if result.columns is None:
+                return {**response, "generatedFields": result.generated_fields}
+            records = session.format_records(result, resultSetOptions or {})
+            if formatRecordsAs == "JSON" and result.is_query:
+                return {
+                    **response,
+                    "formattedRecords": format_records_as_json(
+                        [column.name for column in result.columns], records
+                    ),
+                }
             if includeResultMetadata:
-                shown["columnMetadata"] = session.metadata(done)
-            return {**shown, "records": records}
+                response["columnMetadata"] = session.metadata(result)
+            return {**response, "records": records}
 
-        login = resourceArn, secretArn
+        arns = resourceArn, secretArn
         if not continueAfterTimeout:
-            with self._session(login, database, transactionId) as session:
-                return answer(session)
-        return _going_on(self._session(login, database, transactionId, limit=0), answer)
+            with self._acquire_session(arns, database, transactionId) as session:
+                return execute(session)
+        return _execute_in_background(
+            self._acquire_session(arns, database, transactionId, timeout=0), execute
+        )
 
     def batch_execute_statement(
         self,
@@ -159,122 +94,143 @@ class DataApiProvider(Actions):
         schema: str | None = None,
         parameterSets: Sequence[Sequence[Mapping[str, Any]]] = (),
         transactionId: str | None = None,
-    ) -> Answer:
-        """Run one statement once for each set of parameters: all of them, or none."""
-        _refuse_schema(schema)
-        statement = self._statement(sql, resourceArn, transactionId)
-        if statement.only_reads:
-            raise bad_request("Batch execution is for statements that change data.")
-        made = [statement.bind(parameters) for parameters in parameterSets]
+    ) -> Response:
+        """Run one statement once for each set of parameters, atomically."""
+        _reject_schema_param(schema)
+        statement = self._parse_statement(sql, resourceArn, transactionId)
+        if statement.is_read_only:
+            raise bad_request_error("Batch execution is for statements that change data.")
+        bound = [statement.bind_parameters(parameters) for parameters in parameterSets]
         with (
-            self._session((resourceArn, secretArn), database, transactionId) as session,
+            self._acquire_session((resourceArn, secretArn), database, transactionId) as session,
             # A single statement may be one that can't run in a transaction, such as VACUUM.
-            session.transaction() if len(made) > 1 and not transactionId else nullcontext(),
+            session.transaction() if len(bound) > 1 and not transactionId else nullcontext(),
         ):
-            generated = [session.run(text, values).generated for text, values in made]
-        return {"updateResults": [{"generatedFields": each} for each in generated]}
+            generated = [session.execute(text, values).generated_fields for text, values in bound]
+        return {"updateResults": [{"generatedFields": fields} for fields in generated]}
 
     def begin_transaction(
         self, *, resourceArn: str, secretArn: str, database: str | None = None, schema: str | None = None
-    ) -> Answer:
-        _refuse_schema(schema)
-        session = connect(self.region, resourceArn, secretArn, database)
+    ) -> Response:
+        _reject_schema_param(schema)
+        session = open_session(self.region, resourceArn, secretArn, database)
         session.begin()
-        return {"transactionId": self.region.part(Transactions).add(session, (resourceArn, secretArn))}
+        return {
+            "transactionId": self.region.component(DataApiTransactions).register(
+                session, (resourceArn, secretArn)
+            )
+        }
 
-    def commit_transaction(self, *, resourceArn: str, secretArn: str, transactionId: str) -> Answer:
-        self.region.part(Transactions).end(transactionId, (resourceArn, secretArn), commit=True)
+    def commit_transaction(self, *, resourceArn: str, secretArn: str, transactionId: str) -> Response:
+        self.region.component(DataApiTransactions).end_transaction(
+            transactionId, (resourceArn, secretArn), commit=True
+        )
         return {"transactionStatus": "Transaction Committed"}
 
-    def rollback_transaction(self, *, resourceArn: str, secretArn: str, transactionId: str) -> Answer:
-        self.region.part(Transactions).end(transactionId, (resourceArn, secretArn), commit=False)
+    def rollback_transaction(self, *, resourceArn: str, secretArn: str, transactionId: str) -> Response:
+        self.region.component(DataApiTransactions).end_transaction(
+            transactionId, (resourceArn, secretArn), commit=False
+        )
         return {"transactionStatus": "Rollback Complete"}
 
-    def _statement(self, sql: str, resource: str, transaction: str | None) -> Statement:
-        """A statement in the SQL of its engine. If there is no such cluster, `connect` says so."""
-        kind = self.region.part(Transactions).kind(transaction)
-        if kind is None:
-            cluster = self.region.store.get(CLUSTER, own_name(self.region, "cluster", resource))
-            kind = resolve_name((engine_of(cluster) if cluster else ENGINES[ENGINE]).data_api_kind)
-        return kind.statement(sql)
+    def _parse_statement(self, sql: str, cluster_arn: str, transaction_id: str | None) -> Statement:
+        """Parse `sql` in the dialect of the cluster's engine. `open_session` reports an unknown cluster later."""
+        session_class = self.region.component(DataApiTransactions).session_class(transaction_id)
+        if session_class is None:
+            cluster = self.region.store.get(
+                CLUSTER, resolve_resource_name(self.region, "cluster", cluster_arn)
+            )
+            session_class = resolve_name(
+                (get_engine(cluster) if cluster else ENGINES[AURORA_POSTGRESQL]).data_api_session_class
+            )
+        return session_class.statement_class(sql)
 
     @contextmanager
-    def _session(
+    def _acquire_session(
         self,
-        login: tuple[str, str],
+        arns: tuple[str, str],
         database: str | None,
-        transaction: str | None,
-        limit: float = LONGEST_SECONDS,
-    ) -> Iterator[Session]:
-        """A session for one call; `login` is the cluster's ARN and the secret's. Raises AwsError."""
-        if not transaction:
-            with closing(connect(self.region, *login, database, limit=limit)) as session:
+        transaction_id: str | None,
+        timeout: float = STATEMENT_TIMEOUT_SECONDS,
+    ) -> Iterator[DataApiSession]:
+        """Yield the transaction's session, or a new one for this call. Raises AwsError.
+
+        `arns` are the ARNs of the cluster and the secret.
+        """
+        if not transaction_id:
+            with closing(open_session(self.region, *arns, database, timeout=timeout)) as session:
                 yield session
             return
-        with self.region.part(Transactions).use(transaction, login) as session:
+        with self.region.component(DataApiTransactions).acquire_session(transaction_id, arns) as session:
             if database not in (None, "", session.login.database):
-                raise bad_request("Database name is not the same as transaction database name")
-            with nullcontext() if limit else session.without_limit():
+                raise bad_request_error("Database name is not the same as transaction database name")
+            with nullcontext() if timeout else session.without_timeout():
                 yield session
 
 
-def _refuse_schema(name: str | None) -> None:
+def _reject_schema_param(name: str | None) -> None:
     if name:
-        raise invalid("The schema parameter isn't supported. Name the schema in the statement.")
+        raise validation_error("The schema parameter isn't supported. Name the schema in the statement.")
 
 
-def _going_on(opened: AbstractContextManager[Session], run_in: Callable[[Session], Answer]) -> Answer:
-    """A statement's answer. If the call times out, the statement goes on. Raises AwsError."""
-    answer: Future[Answer] = Future()
+def _execute_in_background(
+    session_context: AbstractContextManager[DataApiSession], execute: Callable[[DataApiSession], Response]
+) -> Response:
+    """Run a statement in a thread and return its response. Raises AwsError.
 
-    def work() -> None:
+    If the call times out, the statement keeps running (`continueAfterTimeout`).
+    """
+    future: Future[Response] = Future()
+
+    def run() -> None:
         try:
-            with opened as session:
-                found = run_in(session)
-            answer.set_result(found)
-        except Exception as error:  # the API's server tells our errors from the caller's
-            answer.set_exception(error)
+            with session_context as session:
+                response = execute(session)
+            future.set_result(response)
+        except Exception as error:  # the API server distinguishes internal errors from the caller's
+            future.set_exception(error)
 
-    threading.Thread(target=work, name="statement of the Data API", daemon=True).start()
+    threading.Thread(target=run, name="statement of the Data API", daemon=True).start()
     try:
-        return answer.result(LONGEST_SECONDS)
+        return future.result(STATEMENT_TIMEOUT_SECONDS)
     except TimeoutError:
-        raise too_slow() from None
+        raise statement_timeout_error() from None
 
 
-_data = partial(
+_data_api_rules = partial(
     RequestRules,
     service="rds-data",
     refused={"schema": "AWS refuses it, too; name the schema in the statement"},
 )
 
-EXECUTE = _data(
+EXECUTE_RULES = _data_api_rules(
     "ExecuteStatement",
-    applied=f"{_LOGIN} sql parameters transactionId includeResultMetadata continueAfterTimeout resultSetOptions "
+    applied=f"{_COMMON_PARAMS} sql parameters transactionId includeResultMetadata continueAfterTimeout resultSetOptions "
     "formatRecordsAs",
 )
-BATCH = _data("BatchExecuteStatement", applied=f"{_LOGIN} sql parameterSets transactionId")
-BEGIN = _data("BeginTransaction", applied=_LOGIN)
-
-
-# Two operations of RDS's own API, which switch a cluster's HTTP endpoint on and off.
+BATCH_EXECUTE_RULES = _data_api_rules(
+    "BatchExecuteStatement", applied=f"{_COMMON_PARAMS} sql parameterSets transactionId"
+)
+BEGIN_TRANSACTION_RULES = _data_api_rules("BeginTransaction", applied=_COMMON_PARAMS)
 
 
 class HttpEndpointActions(Actions):
+    """The RDS API actions that enable and disable a cluster's HTTP endpoint."""
+
     def enable_http_endpoint(self, *, ResourceArn: str) -> dict[str, Any]:
-        """Let a cluster take statements from the Data API."""
-        return self._switch_http_endpoint(ResourceArn, enabled=True)
+        """Enable the Data API for a cluster."""
+        return self._set_http_endpoint(ResourceArn, enabled=True)
 
     def disable_http_endpoint(self, *, ResourceArn: str) -> dict[str, Any]:
-        return self._switch_http_endpoint(ResourceArn, enabled=False)
+        return self._set_http_endpoint(ResourceArn, enabled=False)
 
-    def _switch_http_endpoint(self, arn: str, *, enabled: bool) -> dict[str, Any]:
+    def _set_http_endpoint(self, arn: str, *, enabled: bool) -> dict[str, Any]:
         region = self.region
         with region.store.transaction():
-            cluster = region.store.get(CLUSTER, own_name(region, "cluster", arn))
+            cluster = region.store.get(CLUSTER, resolve_resource_name(region, "cluster", arn))
             if cluster is None or not arn.startswith("arn:"):
-                said = f"The specified resource {arn} was not found."
-                raise aws_error("ResourceNotFoundFault", said, service="rds")
+                message = f"The specified resource {arn} was not found."
+                raise aws_error("ResourceNotFoundFault", message, service="rds")
             if cluster["Status"] != "available":
                 raise aws_error(
                     "InvalidResourceStateFault",

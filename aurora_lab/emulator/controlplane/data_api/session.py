@@ -1,4 +1,4 @@
-"""What the Data API asks of a connection to a database. Each engine names its class (`Engine.data_api_kind`)."""
+"""The Data API's interface to a database connection. Each engine names its subclass in `Engine.data_api_kind`."""
 
 from __future__ import annotations
 
@@ -9,31 +9,29 @@ from dataclasses import dataclass, field
 from typing import Any, ClassVar
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
-from aurora_lab.emulator.controlplane.data_api.values import (
-    TOO_LARGE,
-    Field,
-    Row,
-    Statement,
-    Value,
-    unsupported,
+from aurora_lab.emulator.controlplane.data_api.errors import (
+    RESULT_TOO_LARGE_MESSAGE,
+    unsupported_result_error,
 )
+from aurora_lab.emulator.controlplane.data_api.records import Field, Row
+from aurora_lab.emulator.controlplane.data_api.statements import ParameterValue, Statement
 
-CONNECT_SECONDS = 10
-LONGEST_SECONDS = 45.0
-"""A statement's limit in real seconds: the lab clock does not speed up its work."""
-LARGEST_ANSWER, LARGEST_ROW = 1 << 20, 1 << 16
-"""Limits in bytes, for rows as the server sends them (UG `data-api.limitations`)."""
-OF_ROW, OF_VALUE = 2, 4
+CONNECT_TIMEOUT_SECONDS = 10
+STATEMENT_TIMEOUT_SECONDS = 45.0
+"""In real seconds, because the lab clock doesn't make a statement run faster."""
+MAX_RESULT_BYTES, MAX_ROW_BYTES = 1 << 20, 1 << 16
+"""The limits apply to rows as the server sends them (UG `data-api.limitations`)."""
+ROW_HEADER_BYTES, VALUE_HEADER_BYTES = 2, 4
 """Bytes that PostgreSQL sends in front of each row and value."""
 
 
 @dataclass(frozen=True, slots=True)
-class Login:
-    """Where a session goes, and whose it is."""
+class ConnectionParams:
+    """The address and credentials that a session connects with."""
 
     endpoint: str
     address: str
-    """The address at which the router takes connections for the endpoint."""
+    """The address at which the router accepts connections for the endpoint."""
     port: int
     user: str
     password: str = field(repr=False)
@@ -41,80 +39,83 @@ class Login:
 
 
 @dataclass(slots=True)
-class Done:
-    """A statement's outcome."""
-
+class StatementResult:
     is_query: bool = False
-    changed: int = 0
-    generated: list[Field] = field(default_factory=list)
+    changed_rows: int = 0
+    generated_fields: list[Field] = field(default_factory=list)
     columns: Sequence[Any] | None = None
-    """The engine's descriptions, each with a `name`. None if the statement returns no rows, unlike a query that
-    finds none.
-    """
+    """The engine's column descriptions, each with a `name`. None if the statement has no result set at all."""
     rows: list[Sequence[bytes | None]] = field(default_factory=list)
-    size: int = 0
-    largest: int = 0
+    total_bytes: int = 0
+    largest_row_bytes: int = 0
 
-    def add(self, row: Sequence[bytes | None]) -> bool:
-        """Keep a row; False if the answer has become too large."""
-        this = OF_ROW + sum(OF_VALUE + len(value or b"") for value in row)
-        self.size, self.largest = self.size + this, max(self.largest, this)
-        if self.size <= LARGEST_ANSWER:
+    def add_row(self, row: Sequence[bytes | None]) -> bool:
+        """Store a row. Return False, and only count it, if the result has become too large."""
+        row_bytes = ROW_HEADER_BYTES + sum(VALUE_HEADER_BYTES + len(value or b"") for value in row)
+        self.total_bytes, self.largest_row_bytes = (
+            self.total_bytes + row_bytes,
+            max(self.largest_row_bytes, row_bytes),
+        )
+        if self.total_bytes <= MAX_RESULT_BYTES:
             self.rows.append(row)
-        return self.size <= LARGEST_ANSWER
+        return self.total_bytes <= MAX_RESULT_BYTES
 
-    def checked(self) -> Done:
-        """Raises UnsupportedResultException if the rows can't be sent."""
-        if self.size > LARGEST_ANSWER:
-            raise unsupported(TOO_LARGE)
-        if self.largest > LARGEST_ROW:
-            raise unsupported("Packet for query is too large: a row of the result may have 64 KB.")
+    def validate_size(self) -> StatementResult:
+        """Return `self`. Raise UnsupportedResultException if the result or a row is too large to send."""
+        if self.total_bytes > MAX_RESULT_BYTES:
+            raise unsupported_result_error(RESULT_TOO_LARGE_MESSAGE)
+        if self.largest_row_bytes > MAX_ROW_BYTES:
+            raise unsupported_result_error(
+                "Packet for query is too large: a row of the result may have 64 KB."
+            )
         return self
 
 
-class Session(ABC):
-    """A connection that commits each statement, until `begin`. Its methods raise AwsError."""
+class DataApiSession(ABC):
+    """A database connection, in autocommit mode until `begin`. Its methods raise AwsError."""
 
-    statement: ClassVar[type[Statement]] = Statement
+    statement_class: ClassVar[type[Statement]] = Statement
 
-    def __init__(self, login: Login, limit: float) -> None:
-        """`limit`: seconds for a statement; 0 for none."""
-        self.login, self.limit = login, limit
-
-    @abstractmethod
-    def run(self, text: str, values: Sequence[Value], *, only_reads: bool = False) -> Done:
-        """Run a statement: to its end even if the result is too large, unless it only reads."""
+    def __init__(self, login: ConnectionParams, timeout_seconds: float) -> None:
+        """`timeout_seconds` limits each statement; 0 means no limit."""
+        self.login, self.timeout_seconds = login, timeout_seconds
 
     @abstractmethod
-    def records(self, done: Done, options: Mapping[str, str]) -> list[Row]:
-        """A result's rows; `options` are the request's resultSetOptions."""
+    def execute(
+        self, text: str, values: Sequence[ParameterValue], *, is_read_only: bool = False
+    ) -> StatementResult:
+        """Run a statement. If the result is too large, the statement still completes, unless it is read-only."""
 
     @abstractmethod
-    def metadata(self, done: Done) -> list[dict[str, Any]]:
-        """A result's columnMetadata."""
+    def format_records(self, result: StatementResult, options: Mapping[str, str]) -> list[Row]:
+        """Return a result's rows in the API's format. `options` are the request's resultSetOptions."""
+
+    @abstractmethod
+    def metadata(self, result: StatementResult) -> list[dict[str, Any]]:
+        """Return a result's columnMetadata."""
 
     @abstractmethod
     def begin(self) -> None: ...
 
-    def end(self, *, commit: bool) -> None:
-        self.run("COMMIT" if commit else "ROLLBACK", ())
+    def end_transaction(self, *, commit: bool) -> None:
+        self.execute("COMMIT" if commit else "ROLLBACK", ())
 
     @contextmanager
     def transaction(self) -> Iterator[None]:
-        """All statements, or none."""
+        """Run the block in a transaction. Commit if it succeeds, and roll back if it raises."""
         self.begin()
         try:
             yield
         except BaseException:
             with suppress(AwsError):
-                self.end(commit=False)
+                self.end_transaction(commit=False)
             raise
-        self.end(commit=True)
+        self.end_transaction(commit=True)
 
     @contextmanager
     @abstractmethod
-    def without_limit(self) -> Iterator[None]:
-        """Let a transaction's statements take any time."""
+    def without_timeout(self) -> Iterator[None]:
+        """Disable the statement timeout within the block, in an open transaction."""
 
     @property
     @abstractmethod
@@ -122,4 +123,4 @@ class Session(ABC):
 
     @abstractmethod
     def close(self) -> None:
-        """The server then rolls back what isn't committed."""
+        """Close the connection. The server rolls back uncommitted changes."""

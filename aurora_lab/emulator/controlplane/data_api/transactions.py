@@ -1,4 +1,4 @@
-"""Transactions that clients begin over HTTP; those that a client forgets are rolled back."""
+"""Tracks the open transactions of the Data API, and rolls back those that time out."""
 
 from __future__ import annotations
 
@@ -12,106 +12,115 @@ from time import monotonic
 from typing import TYPE_CHECKING
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
-from aurora_lab.emulator.controlplane.data_api.values import SERVICE, bad_request, database_error
-from aurora_lab.emulator.controlplane.state.part import WatchingPart
+from aurora_lab.emulator.controlplane.data_api.errors import SERVICE, bad_request_error, database_error
+from aurora_lab.emulator.controlplane.state.component import ReconcilingComponent
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 
 if TYPE_CHECKING:
-    from aurora_lab.emulator.controlplane.data_api.session import Session
+    from aurora_lab.emulator.controlplane.data_api.session import DataApiSession
 
-FORGOTTEN_SECONDS = 180.0
-LONGEST_SECONDS = 24 * 3600.0
-"""In seconds of the lab clock (API `BeginTransaction`)."""
-LOOK_SECONDS = 0.5
-MOST = 500
-"""The maximum of open transactions: each holds a connection."""
-REMEMBERED = 1000
-"""How many ended transactions are remembered."""
-ENDED = "One previous call resulted in a termination of your transaction."
-EXPIRED = "Transaction may be expired."
+MAX_IDLE_SECONDS = 180.0
+MAX_TRANSACTION_SECONDS = 24 * 3600.0
+"""Both limits are in lab seconds (API `BeginTransaction`)."""
+POLL_SECONDS = 0.5
+MAX_OPEN_TRANSACTIONS = 500
+"""The number is limited because each transaction holds a connection."""
+MAX_ENDED_IDS = 1000
+"""The number of ended transactions whose ids are kept."""
+ENDED_MESSAGE = "One previous call resulted in a termination of your transaction."
+EXPIRED_MESSAGE = "Transaction may be expired."
 
 
 @dataclass(slots=True)
-class Transaction:
-    connection: Session
-    login: tuple[str, str]
+class OpenTransaction:
+    session: DataApiSession
+    arns: tuple[str, str]
     """The ARNs of the cluster and the secret, as the client wrote them."""
-    begun: float = field(default_factory=monotonic)
-    used: float = field(default_factory=monotonic)
+    began_at: float = field(default_factory=monotonic)
+    last_used: float = field(default_factory=monotonic)
     lock: threading.Lock = field(default_factory=threading.Lock)
     """Held while a statement runs."""
 
 
-class Transactions(WatchingPart):
-    """A Region's open transactions."""
+class DataApiTransactions(ReconcilingComponent):
+    """The component that holds a Region's open Data API transactions, and expires abandoned ones."""
 
-    actions = ("aurora_lab.emulator.controlplane.data_api.provider:HttpEndpointActions",)
+    action_classes = ("aurora_lab.emulator.controlplane.data_api.provider:HttpEndpointActions",)
 
     def __init__(self, region: RegionState) -> None:
-        super().__init__(region, "transactions of the Data API", LOOK_SECONDS)
-        self._open: dict[str, Transaction] = {}
-        self._ended: deque[str] = deque(maxlen=REMEMBERED)
+        super().__init__(region, "transactions of the Data API", POLL_SECONDS)
+        self._open: dict[str, OpenTransaction] = {}
+        self._ended_ids: deque[str] = deque(maxlen=MAX_ENDED_IDS)
         """The ids of transactions that were committed or rolled back, or lost their connection."""
 
-    def add(self, connection: Session, login: tuple[str, str]) -> str:
-        """Keep a transaction that has begun. Returns its id. Raises BadRequestException."""
-        if len(self._open) >= MOST:
-            connection.close()
-            raise bad_request(f"There are {MOST} open transactions. Commit or roll back some of them.")
-        name = secrets.token_urlsafe(96)
-        self._open[name] = Transaction(connection, login)
+    def register(self, session: DataApiSession, arns: tuple[str, str]) -> str:
+        """Register a session that has begun a transaction, and return the new id. Raises BadRequestException."""
+        if len(self._open) >= MAX_OPEN_TRANSACTIONS:
+            session.close()
+            raise bad_request_error(
+                f"There are {MAX_OPEN_TRANSACTIONS} open transactions. Commit or roll back some of them."
+            )
+        transaction_id = secrets.token_urlsafe(96)
+        self._open[transaction_id] = OpenTransaction(session, arns)
         self.wake()
-        return name
+        return transaction_id
 
     @contextmanager
-    def use(self, name: str, login: tuple[str, str]) -> Iterator[Session]:
-        """A transaction's session. Raises TransactionNotFoundException, DatabaseErrorException."""
-        found = self._open.get(name)
-        if found is None or found.login != login:
-            raise self._not_found(name)
-        if not found.lock.acquire(blocking=False):
+    def acquire_session(self, transaction_id: str, arns: tuple[str, str]) -> Iterator[DataApiSession]:
+        """Yield a transaction's session for exclusive use.
+
+        Raises TransactionNotFoundException, DatabaseErrorException.
+        """
+        transaction = self._open.get(transaction_id)
+        if transaction is None or transaction.arns != arns:
+            raise self._not_found_error(transaction_id)
+        if not transaction.lock.acquire(blocking=False):
             raise database_error("Transaction is still running a query")
         try:
-            if found.connection.closed:
-                self._forget(name)
-            if name not in self._open:
-                raise self._not_found(name)
-            yield found.connection
+            if transaction.session.closed:
+                self._mark_ended(transaction_id)
+            if transaction_id not in self._open:
+                raise self._not_found_error(transaction_id)
+            yield transaction.session
         finally:
-            found.used = monotonic()
-            found.lock.release()
+            transaction.last_used = monotonic()
+            transaction.lock.release()
 
-    def end(self, name: str, login: tuple[str, str], *, commit: bool) -> None:
-        """Commit a transaction or roll it back. Raises the same errors as `use`."""
-        with self.use(name, login) as session, closing(session):
-            self._forget(name)
-            session.end(commit=commit)
+    def end_transaction(self, transaction_id: str, arns: tuple[str, str], *, commit: bool) -> None:
+        """Commit or roll back a transaction. Raises the same errors as `acquire_session`."""
+        with self.acquire_session(transaction_id, arns) as session, closing(session):
+            self._mark_ended(transaction_id)
+            session.end_transaction(commit=commit)
 
-    def kind(self, name: str | None) -> type[Session] | None:
-        """The class of an open transaction's session."""
-        found = self._open.get(name or "")
-        return type(found.connection) if found else None
+    def session_class(self, transaction_id: str | None) -> type[DataApiSession] | None:
+        """Return the class of a transaction's session, or None if the transaction isn't open."""
+        transaction = self._open.get(transaction_id or "")
+        return type(transaction.session) if transaction else None
 
-    def _forget(self, name: str) -> None:
-        if self._open.pop(name, None) is not None:
-            self._ended.append(name)
+    def _mark_ended(self, transaction_id: str) -> None:
+        if self._open.pop(transaction_id, None) is not None:
+            self._ended_ids.append(transaction_id)
 
-    def _not_found(self, name: str) -> AwsError:
-        cause = ENDED if name in self._ended else EXPIRED
-        return aws_error("TransactionNotFoundException", f"Transaction {name} is not found. {cause}", SERVICE)
+    def _not_found_error(self, transaction_id: str) -> AwsError:
+        cause = ENDED_MESSAGE if transaction_id in self._ended_ids else EXPIRED_MESSAGE
+        return aws_error(
+            "TransactionNotFoundException", f"Transaction {transaction_id} is not found. {cause}", SERVICE
+        )
 
-    def look(self) -> float | None:
+    def reconcile(self) -> float | None:
         """Roll back transactions that were unused for three minutes, or open for a day."""
-        real, now = self.region.clock.real, monotonic()
-        for name, each in list(self._open.items()):
-            late = now - each.used > real(FORGOTTEN_SECONDS) or now - each.begun > real(LONGEST_SECONDS)
-            if late and each.lock.acquire(blocking=False):
-                self._open.pop(name, None)
-                each.connection.close()
-                each.lock.release()
-        return LOOK_SECONDS if self._open else None
+        to_real, now = self.region.clock.to_real_seconds, monotonic()
+        for transaction_id, transaction in list(self._open.items()):
+            is_expired = now - transaction.last_used > to_real(
+                MAX_IDLE_SECONDS
+            ) or now - transaction.began_at > to_real(MAX_TRANSACTION_SECONDS)
+            if is_expired and transaction.lock.acquire(blocking=False):
+                self._open.pop(transaction_id, None)
+                transaction.session.close()
+                transaction.lock.release()
+        return POLL_SECONDS if self._open else None
 
     def close(self, stop_servers: bool) -> None:
         super().close(stop_servers)
-        for each in self._open.values():
-            each.connection.close()
+        for transaction in self._open.values():
+            transaction.session.close()

@@ -1,1 +1,1 @@
-"""Aurora DSQL: its API, and a relay that makes real PostgreSQL servers behave as DSQL does."""
+"""Aurora DSQL: its API, and a relay that makes real PostgreSQL servers behave like DSQL."""

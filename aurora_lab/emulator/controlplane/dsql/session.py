@@ -1,279 +1,290 @@
-"""One client's connection after its login: message by message, with a look at each statement first.
+"""Serves one authenticated DSQL client, and inspects each statement before the server gets it.
 
-The server answers each message of the client before the next one is read. So the relay can send the server
-queries of its own at any point, and knows which answer belongs to which. The client's unnamed statement has a
-name on the server, because any query of the relay's would replace it.
+The server responds to each client message before the next one is read. So the relay can run its own queries at any
+point, and can match responses to requests. The client's unnamed statement gets a name on the server, because any
+query from the relay would otherwise replace it.
 """
 
 from __future__ import annotations
 
-import secrets
 import threading
-from collections import deque
-from collections.abc import Callable, Collection, Iterable
-from contextlib import closing
+from collections.abc import Callable
 from dataclasses import dataclass
-from functools import partial
-from pathlib import Path
 from time import monotonic
 
-from aurora_lab.emulator.controlplane.dsql.access import ADMIN, check_token
-from aurora_lab.emulator.controlplane.dsql.statements import Kind, Statement, check, split
-from aurora_lab.emulator.controlplane.dsql.transaction import AGE_SECONDS, IDLE, Backend, Outcome, Transaction
+from aurora_lab.emulator.controlplane.dsql.backend import IDLE, BackendConnection
+from aurora_lab.emulator.controlplane.dsql.restrictions import validate_statement
+from aurora_lab.emulator.controlplane.dsql.statements import Statement, StatementKind, split_statements
+from aurora_lab.emulator.controlplane.dsql.transaction import Transaction
 from aurora_lab.emulator.controlplane.pgwire import messages as wire
-from aurora_lab.emulator.controlplane.pgwire.listener import PostgresListener
-from aurora_lab.emulator.controlplane.pgwire.login import request_auth_token, send_login_success
-from aurora_lab.emulator.controlplane.pgwire.messages import (
-    Channel,
-    ClosedError,
-    RefusedError,
-    encode_cstring,
-)
-from aurora_lab.emulator.dataplane.connections import Address
+from aurora_lab.emulator.controlplane.pgwire.messages import Channel, RefusedError, encode_cstring
 
-UNNAMED = "lab"
-TOO_OLD = "terminating connection: it has lasted for 60 minutes"
-GOODBYE_SECONDS = 5.0
-OVERTAKE_SECONDS = 0.1
-OVERTAKE_TRIES = 20
-"""How long a schema change waits for a statement before it cancels it, and how often. After that the server
-waits, because two schema changes may block each other."""
-OURS = "function sys.lab_"
-EMPTY = Statement("", ())
-_ANSWERS = {b"P": b"1", b"B": b"2", b"C": b"3"}
+UNNAMED_STATEMENT_ALIAS = "lab"
+CONNECTION_EXPIRED_MESSAGE = "terminating connection: it has lasted for 60 minutes"
+CLOSE_TIMEOUT_SECONDS = 5.0
+PREEMPT_WAIT_SECONDS = 0.1
+MAX_PREEMPT_ATTEMPTS = 20
+"""DDL waits `PREEMPT_WAIT_SECONDS` for a running statement and then cancels it, up to this many times.
+
+After that, the waiting is left to the server, because two schema changes may block each other.
+"""
+INTERNAL_FUNCTION_CONTEXT = "function sys.lab_"
+EMPTY_STATEMENT = Statement("", ())
+_COMPLETION_MESSAGES = {b"P": b"1", b"B": b"2", b"C": b"3"}
 
 
 @dataclass(frozen=True, slots=True)
-class Prepared:
+class PreparedStatement:
     """A statement that the client has prepared."""
 
     statement: Statement
-    types: bytes
-    """The types of its parameters, as in the client's message."""
-    sent: str
-    """The statement's text on the server."""
-    meaning: tuple[int, int]
-    """The tables that its names referred to; see `Transaction.meaning`."""
+    parameter_types: bytes
+    """The parameter types, encoded as in the client's Parse message."""
+    server_sql: str
+    """The text that was sent to the server."""
+    namespace_version: tuple[int, int]
+    """The value of `Transaction.namespace_version` when the statement was prepared."""
 
 
-class Session:
-    """Serves one client until it leaves."""
+class DsqlSession:
+    """Relays one client's messages to its backend connection, and applies DSQL's rules to them."""
 
-    def __init__(self, client: Channel, backend: Backend, transaction: Transaction) -> None:
+    def __init__(self, client: Channel, backend: BackendConnection, transaction: Transaction) -> None:
         self._client = client
         self._backend = backend
         self._transaction = transaction
-        self._prepared: dict[str, Prepared] = {}
+        self._prepared: dict[str, PreparedStatement] = {}
         self._portals: dict[str, Statement] = {}
-        self._skipping = False
+        self._skip_until_sync = False
         """After an error, messages are skipped until the client's Sync."""
-        self._busy = threading.Lock()
-        self._held = b""
-        """The command tag of a write, which the client gets once the relay's block around it is committed."""
+        self._busy_lock = threading.Lock()
+        self._pending_tag = b""
+        """A write's command tag, withheld from the client until the implicit block around the write commits."""
 
-    def serve(self, until: Callable[[], float]) -> None:
-        """Serve the client until it disconnects, or until the time `until()` on the monotonic clock."""
+    def serve(self, deadline: Callable[[], float]) -> None:
+        """Serve the client until it disconnects, or the monotonic clock reaches `deadline()`."""
         connection = self._client.connection
         while True:
-            connection.settimeout(max(0.001, until() - monotonic()))
+            connection.settimeout(max(0.001, deadline() - monotonic()))
             try:
                 kind, body = self._client.read_message()
             except TimeoutError:
-                connection.settimeout(GOODBYE_SECONDS)
-                self._client.send_fatal_error(RefusedError("57P01", TOO_OLD))
+                connection.settimeout(CLOSE_TIMEOUT_SECONDS)
+                self._client.send_fatal_error(RefusedError("57P01", CONNECTION_EXPIRED_MESSAGE))
                 return
             connection.settimeout(None)
             if kind == b"X":
                 return
-            with self._busy:
-                self._serve(kind, body)
+            with self._busy_lock:
+                self._handle_message(kind, body)
 
-    def _serve(self, kind: bytes, body: bytes) -> None:
+    def _handle_message(self, kind: bytes, body: bytes) -> None:
         if kind == b"Q":
-            self._query(wire.read_cstring(body)[0])
+            self._handle_query(wire.read_cstring(body)[0])
         elif kind == b"S":
-            self._sync()
+            self._handle_sync()
         elif kind == b"H":
-            self._release()
+            self._send_pending_tag()
             self._client.flush()
-        elif not self._skipping:
-            self._extended(kind, body)
+        elif not self._skip_until_sync:
+            self._handle_extended(kind, body)
 
-    def overtake(self) -> None:
-        """End this session's transaction and statement, because another session changes the schema."""
-        for _ in range(OVERTAKE_TRIES):
-            if self._busy.acquire(timeout=OVERTAKE_SECONDS):
+    def preempt(self) -> None:
+        """Abort this session's statement and transaction, so that another session's DDL can proceed."""
+        for _ in range(MAX_PREEMPT_ATTEMPTS):
+            if self._busy_lock.acquire(timeout=PREEMPT_WAIT_SECONDS):
                 try:
                     # After an error the server holds no locks, and accepts only a Sync.
-                    if not self._skipping:
-                        self._transaction.overtaken()
+                    if not self._skip_until_sync:
+                        self._transaction.abort_for_ddl()
                 finally:
-                    self._busy.release()
+                    self._busy_lock.release()
                 return
-            self._transaction.in_the_way = True
+            self._transaction.canceled_by_ddl = True
             self._backend.cancel()
 
-    # The simple protocol: a text with any number of statements, which are one transaction.
+    # The simple query protocol. One message may have several statements, which form one transaction.
 
-    def _query(self, sql: str) -> None:
-        if self._skipping:
-            # The client has sent no Sync after an error: the server would ignore the query.
-            self._skipping = False
-            self._quietly(b"S", b"", b"Z")
-        statements = split(sql)
+    def _handle_query(self, sql: str) -> None:
+        if self._skip_until_sync:
+            # The client sent no Sync after an error. Without one, the server would ignore the query.
+            self._skip_until_sync = False
+            self._send_internal(b"S", b"", b"Z")
+        statements = split_statements(sql)
         if not statements:
             self._client.queue_message(b"I")
-        control = any(each.kind in (Kind.BEGIN, Kind.COMMIT, Kind.ROLLBACK) for each in statements)
-        together = len(statements) > 1 and not control and self._backend.status == IDLE
+        has_transaction_control = any(
+            statement.kind in (StatementKind.BEGIN, StatementKind.COMMIT, StatementKind.ROLLBACK)
+            for statement in statements
+        )
+        needs_implicit_block = (
+            len(statements) > 1 and not has_transaction_control and self._backend.status == IDLE
+        )
         try:
-            if together:
-                self._transaction.begin_own()
+            if needs_implicit_block:
+                self._transaction.begin_implicit()
             for statement in statements:
-                self._run(statement, alone=not together)
-            self._transaction.end_own(commit=True)
+                self._run_statement(statement, autocommit=not needs_implicit_block)
+            self._transaction.end_implicit(commit=True)
         except RefusedError as error:
-            self._refuse(error)
-        self._ready()
+            self._report_error(error)
+        self._send_ready_for_query()
 
-    def _run(self, statement: Statement, *, alone: bool) -> None:
-        """Run one statement and pass on the server's answers. Raises RefusedError."""
-        check(statement)
-        self._transaction.look_back(statement)
-        self._transaction.before(statement)
-        if statement.kind is Kind.COMMIT:
-            self._transaction.adjudicate()
-        tag = self._answers(b"Q", encode_cstring(self._wording(statement)), b"Z", statement)
-        self._transaction.after(statement, tag, self._wording(statement))
-        if alone:
-            self._transaction.end_own(commit=True)
+    def _run_statement(self, statement: Statement, *, autocommit: bool) -> None:
+        """Run one statement and forward the server's responses. Raises RefusedError."""
+        validate_statement(statement)
+        self._transaction.raise_if_preempted(statement)
+        self._transaction.before_statement(statement)
+        if statement.kind is StatementKind.COMMIT:
+            self._transaction.apply_changes()
+        tag = self._forward(b"Q", encode_cstring(self._rewrite_sql(statement)), b"Z", statement)
+        self._transaction.after_statement(statement, tag, self._rewrite_sql(statement))
+        if autocommit:
+            self._transaction.end_implicit(commit=True)
         self._client.queue_message(b"C", encode_cstring(tag))
 
-    # The extended protocol.
+    # The extended query protocol.
 
-    def _extended(self, kind: bytes, body: bytes) -> None:
-        self._release()
+    def _handle_extended(self, kind: bytes, body: bytes) -> None:
+        self._send_pending_tag()
         try:
             if kind == b"P":
-                self._parse(body)
+                self._handle_parse(body)
             elif kind == b"B":
-                self._bind(body)
+                self._handle_bind(body)
             elif kind == b"E":
-                self._execute(body)
+                self._handle_execute(body)
             elif kind in (b"D", b"C"):
-                self._answers(kind, _renamed(body), _ANSWERS.get(kind, b"T"), EMPTY)
+                self._forward(
+                    kind,
+                    _alias_unnamed_statement(body),
+                    _COMPLETION_MESSAGES.get(kind, b"T"),
+                    EMPTY_STATEMENT,
+                )
             # Other messages belong to a COPY that has ended already.
         except RefusedError as error:
-            self._refuse(error)
-            self._skipping = True
+            self._report_error(error)
+            self._skip_until_sync = True
 
-    def _parse(self, body: bytes) -> None:
+    def _handle_parse(self, body: bytes) -> None:
         name, start = wire.read_cstring(body)
         sql, start = wire.read_cstring(body, start)
-        statements = split(sql)
+        statements = split_statements(sql)
         if len(statements) > 1:
             raise RefusedError("42601", "cannot insert multiple commands into a prepared statement")
-        statement = statements[0] if statements else EMPTY
-        check(statement)
-        self._transaction.look_back(statement)
-        self._prepare(name, statement, body[start:])
+        statement = statements[0] if statements else EMPTY_STATEMENT
+        validate_statement(statement)
+        self._transaction.raise_if_preempted(statement)
+        self._prepare_on_server(name, statement, body[start:])
         self._client.queue_message(b"1")
 
-    def _prepare(self, name: str, statement: Statement, types: bytes) -> None:
-        """Prepare a statement on the server, with its present wording."""
+    def _prepare_on_server(self, name: str, statement: Statement, parameter_types: bytes) -> None:
+        """Prepare a statement on the server, rewritten for the current private copies."""
         if not name or name in self._prepared:
-            self._quietly(b"C", b"S" + encode_cstring(name or UNNAMED))
-        wording = self._wording(statement)
-        self._quietly(b"P", encode_cstring(name or UNNAMED) + encode_cstring(wording) + types)
-        self._prepared[name] = Prepared(statement, types, wording, self._transaction.meaning)
+            self._send_internal(b"C", b"S" + encode_cstring(name or UNNAMED_STATEMENT_ALIAS))
+        server_sql = self._rewrite_sql(statement)
+        self._send_internal(
+            b"P",
+            encode_cstring(name or UNNAMED_STATEMENT_ALIAS) + encode_cstring(server_sql) + parameter_types,
+        )
+        self._prepared[name] = PreparedStatement(
+            statement, parameter_types, server_sql, self._transaction.namespace_version
+        )
 
-    def _bind(self, body: bytes) -> None:
+    def _handle_bind(self, body: bytes) -> None:
         portal, start = wire.read_cstring(body)
         name, rest = wire.read_cstring(body, start)
         prepared = self._prepared.get(name)
-        statement = prepared.statement if prepared else EMPTY
+        statement = prepared.statement if prepared else EMPTY_STATEMENT
         if prepared is not None:
-            self._transaction.look_back(statement)
-            self._transaction.before(statement)
-            if statement.kind is Kind.COMMIT:
-                # Not when it is executed: the relay's own query would remove the bound portal.
-                self._transaction.adjudicate()
-            if (self._wording(statement), self._transaction.meaning) != (prepared.sent, prepared.meaning):
-                self._prepare(name, statement, prepared.types)
+            self._transaction.raise_if_preempted(statement)
+            self._transaction.before_statement(statement)
+            if statement.kind is StatementKind.COMMIT:
+                # This can't wait for Execute, because the relay's query would destroy the bound portal.
+                self._transaction.apply_changes()
+            if (self._rewrite_sql(statement), self._transaction.namespace_version) != (
+                prepared.server_sql,
+                prepared.namespace_version,
+            ):
+                self._prepare_on_server(name, statement, prepared.parameter_types)
         self._portals[portal] = statement
-        self._answers(
-            b"B", encode_cstring(portal) + encode_cstring(name or UNNAMED) + body[rest:], b"2", EMPTY
+        self._forward(
+            b"B",
+            encode_cstring(portal) + encode_cstring(name or UNNAMED_STATEMENT_ALIAS) + body[rest:],
+            b"2",
+            EMPTY_STATEMENT,
         )
 
-    def _execute(self, body: bytes) -> None:
-        statement = self._portals.get(wire.read_cstring(body)[0], EMPTY)
-        self._transaction.look_back(statement)
-        tag = self._answers(b"E", body, b"C", statement)
-        if statement.kind in (Kind.BEGIN, Kind.COMMIT, Kind.ROLLBACK):
-            # Only this answer tells whether the client is in a block now.
-            self._quietly(b"S", b"", b"Z")
-        self._transaction.after(statement, tag, self._wording(statement))
+    def _handle_execute(self, body: bytes) -> None:
+        statement = self._portals.get(wire.read_cstring(body)[0], EMPTY_STATEMENT)
+        self._transaction.raise_if_preempted(statement)
+        tag = self._forward(b"E", body, b"C", statement)
+        if statement.kind in (StatementKind.BEGIN, StatementKind.COMMIT, StatementKind.ROLLBACK):
+            # Only ReadyForQuery reports whether the client is now in a block.
+            self._send_internal(b"S", b"", b"Z")
+        self._transaction.after_statement(statement, tag, self._rewrite_sql(statement))
         if tag:
-            self._held = encode_cstring(tag)
-        if not self._transaction.own:
-            self._release()
+            self._pending_tag = encode_cstring(tag)
+        if not self._transaction.is_implicit:
+            self._send_pending_tag()
 
-    def _sync(self) -> None:
-        if not self._skipping:
+    def _handle_sync(self) -> None:
+        if not self._skip_until_sync:
             try:
-                self._transaction.end_own(commit=True)
+                self._transaction.end_implicit(commit=True)
             except RefusedError as error:
-                self._held = b""
-                self._refuse(error)
-        self._release()
-        self._skipping = False
-        self._quietly(b"S", b"", b"Z")
-        self._ready()
+                self._pending_tag = b""
+                self._report_error(error)
+        self._send_pending_tag()
+        self._skip_until_sync = False
+        self._send_internal(b"S", b"", b"Z")
+        self._send_ready_for_query()
 
-    def _release(self) -> None:
-        if self._held:
-            self._client.queue_message(b"C", self._held)
-            self._held = b""
+    def _send_pending_tag(self) -> None:
+        if self._pending_tag:
+            self._client.queue_message(b"C", self._pending_tag)
+            self._pending_tag = b""
 
-    # For both protocols.
+    # Shared by both protocols.
 
-    def _wording(self, statement: Statement) -> str:
-        if is_index_job(statement):
-            return as_index_job(statement)
-        private = self._transaction.private()
-        return statement.rewritten(private) if private else statement.text
+    def _rewrite_sql(self, statement: Statement) -> str:
+        if is_create_index_async(statement):
+            return rewrite_create_index_async(statement)
+        copied = self._transaction.copied_relations()
+        return statement.redirect_to_temp_schema(copied) if copied else statement.text
 
-    def _answers(self, kind: bytes, body: bytes, last: bytes, statement: Statement) -> str:
-        """Send a message to the server and pass on its answers, up to the last one.
+    def _forward(self, kind: bytes, body: bytes, final_kind: bytes, statement: Statement) -> str:
+        """Send a message to the server, and forward its responses up to one of type `final_kind`.
 
-        Returns a command's tag, which is not passed on. Raises RefusedError with the server's error.
+        Return the command tag instead of forwarding it. Raise RefusedError if the server reports an error.
         """
-        self._backend.ask(kind, body)
+        self._backend.send_and_flush(kind, body)
         tag = ""
-        refused: RefusedError | None = None
+        error: RefusedError | None = None
         while True:
-            answer, content = self._backend.read()
-            if answer == b"E":
-                refused = _ServerError(content)
-                if last != b"Z":
-                    raise refused
-            elif answer == b"C":
+            response, content = self._backend.read_message()
+            if response == b"E":
+                error = _ServerError(content)
+                if final_kind != b"Z":
+                    raise error
+            elif response == b"C":
                 tag = wire.read_cstring(content)[0]
-            elif answer == b"G":
-                self._client.queue_message(answer, content)
-                self._copy_in()
-            elif answer != b"Z":
-                self._client.queue_message(answer, content)
+            elif response == b"G":
+                self._client.queue_message(response, content)
+                self._forward_copy_data()
+            elif response != b"Z":
+                self._client.queue_message(response, content)
             if (
-                answer == last
-                or (last == b"C" and answer in (b"I", b"s"))
-                or (last == b"T" and answer == b"n")
+                response == final_kind
+                or (final_kind == b"C" and response in (b"I", b"s"))
+                or (final_kind == b"T" and response == b"n")
             ):
                 break
-        if refused is not None:
-            raise refused
-        return "CREATE INDEX" if tag and is_index_job(statement) else tag
+        if error is not None:
+            raise error
+        return "CREATE INDEX" if tag and is_create_index_async(statement) else tag
 
-    def _copy_in(self) -> None:
+    def _forward_copy_data(self) -> None:
         self._client.flush()
         while True:
             kind, body = self._client.read_message()
@@ -284,178 +295,64 @@ class Session:
                 self._backend.channel.flush()
                 return
 
-    def _quietly(self, kind: bytes, body: bytes, last: bytes = b"") -> None:
-        """Send a message to the server, whose answer the client doesn't get. Raises RefusedError."""
-        last = last or _ANSWERS[kind]
-        self._backend.ask(kind, body)
+    def _send_internal(self, kind: bytes, body: bytes, final_kind: bytes = b"") -> None:
+        """Send a message to the server and discard its responses. Raises RefusedError."""
+        final_kind = final_kind or _COMPLETION_MESSAGES[kind]
+        self._backend.send_and_flush(kind, body)
         while True:
-            answer, content = self._backend.read()
-            if answer == b"E":
+            response, content = self._backend.read_message()
+            if response == b"E":
                 raise _ServerError(content)
-            if answer == last:
+            if response == final_kind:
                 return
 
-    def _refuse(self, error: RefusedError) -> None:
-        """Send an error to the client. Its block, or the relay's own, cannot go on."""
-        said = self._transaction.judged(error)
-        self._client.queue_message(b"E", said.content if isinstance(said, _ServerError) else said.encode())
+    def _report_error(self, error: RefusedError) -> None:
+        """Send an error to the client, and abort its block or the implicit one."""
+        translated = self._transaction.translate_error(error)
+        self._client.queue_message(
+            b"E", translated.content if isinstance(translated, _ServerError) else translated.encode()
+        )
         if not isinstance(error, _ServerError):
-            self._transaction.fail()
-            self._transaction.end_own(commit=False)
-        elif self._transaction.own and self._backend.status != IDLE:
-            self._recover()
+            self._transaction.mark_failed()
+            self._transaction.end_implicit(commit=False)
+        elif self._transaction.is_implicit and self._backend.status != IDLE:
+            self._sync_and_roll_back()
 
-    def _recover(self) -> None:
-        """After an error in the extended protocol the server answers only a Sync."""
-        self._quietly(b"S", b"", b"Z")
-        self._transaction.end_own(commit=False)
+    def _sync_and_roll_back(self) -> None:
+        """Roll back the implicit block. After an error in the extended protocol, the server needs a Sync first."""
+        self._send_internal(b"S", b"", b"Z")
+        self._transaction.end_implicit(commit=False)
 
-    def _ready(self) -> None:
+    def _send_ready_for_query(self) -> None:
         self._client.queue_message(b"Z", self._backend.status)
         self._client.flush()
 
 
 class _ServerError(RefusedError):
-    """An error of the server, for the client."""
+    """An ErrorResponse from the server, to be forwarded to the client."""
 
     def __init__(self, content: bytes) -> None:
-        said = wire.parse_error_fields(content)
-        if OURS in said.get("W", ""):
-            # The position in the relay's own functions means nothing to the client.
+        fields = wire.parse_error_fields(content)
+        if INTERNAL_FUNCTION_CONTEXT in fields.get("W", ""):
+            # A location inside the relay's SQL functions means nothing to the client.
             content = wire.encode_error_fields(
-                {kind: value for kind, value in said.items() if kind not in "WFLRqp"}
+                {kind: value for kind, value in fields.items() if kind not in "WFLRqp"}
             )
-        super().__init__(said.get("C", ""), said.get("M", ""), said.get("H", ""))
+        super().__init__(fields.get("C", ""), fields.get("M", ""), fields.get("H", ""))
         self.content = content
 
 
-def _renamed(body: bytes) -> bytes:
-    """Describe or Close, with the unnamed statement's name on the server."""
-    return b"S" + encode_cstring(UNNAMED) if body == b"S\0" else body
+def _alias_unnamed_statement(body: bytes) -> bytes:
+    """Return the body of a Describe or Close message, with the unnamed statement replaced by its alias."""
+    return b"S" + encode_cstring(UNNAMED_STATEMENT_ALIAS) if body == b"S\0" else body
 
 
-# CREATE INDEX ASYNC: it returns a job, which sys.jobs shows (FACTS 10.22).
-
-
-def is_index_job(statement: Statement) -> bool:
+def is_create_index_async(statement: Statement) -> bool:
     words = statement.words
     return words[:1] == ("create",) and "index" in words[:3] and "async" in words[:4]
 
 
-def as_index_job(statement: Statement) -> str:
-    """The query that makes the server create the index, and returns the job."""
-    command = statement.without(statement.words.index("async")).replace("'", "''")
-    return f"SELECT sys.lab_create_index('{command}', '{statement.job}') AS job_id"
-
-
-# DSQL's front door: checks the token, and puts a session between the client and the cluster's server.
-
-LIFE_SECONDS = 3600.0
-"""Lab seconds that a connection may last (FACTS 10.13)."""
-FAILED = "The local Aurora region failed while it answered. Its log says why."
-OUTCOMES = 1000
-"""The number of a cluster's transactions that are remembered."""
-
-
-@dataclass(frozen=True, slots=True)
-class Behind:
-    """The cluster behind a host name."""
-
-    address: Address
-    password: str
-    """The password of user `admin` on the server; no client ever sees it."""
-
-
-class Relay(PostgresListener):
-    """`find` returns a host's cluster or raises RefusedError; `real` converts lab seconds to real ones; `relays`
-    returns all relays of the lab.
-    """
-
-    def __init__(
-        self,
-        certificate: Path,
-        key: Path,
-        region: str,
-        find: Callable[[str], Behind],
-        real: Callable[[float], float],
-        *,
-        relays: Callable[[], Iterable[Relay]],
-    ) -> None:
-        self._region = region
-        self._find = find
-        self._real = real
-        self._relays = relays
-        self._lock = threading.Lock()
-        self._running: dict[bytes, tuple[Backend, Session]] = {}
-        self._outcomes: dict[str, deque[Outcome]] = {}
-        super().__init__("dsql relay", certificate, key)
-
-    def outcomes(self, host: str) -> list[Outcome]:
-        """How the newest transactions of a cluster ended, oldest first."""
-        with self._lock:
-            return list(self._outcomes.get(host, ()))
-
-    def serve_client(self, channel: Channel, host: str, options: dict[str, str]) -> None:
-        """Log a client in, and pass on its statements."""
-        user = options.pop("user", "")
-        try:
-            backend = self._login(channel, host, user, options)
-        except RefusedError as error:
-            channel.send_fatal_error(error)
-            return
-        with closing(backend):
-            self._converse(channel, backend, host)
-
-    def _login(self, channel: Channel, host: str, user: str, options: dict[str, str]) -> Backend:
-        behind = self._find(host)
-        check_token(request_auth_token(channel), host, self._region, user)
-        if user != ADMIN:
-            raise RefusedError("28000", f'role "{user}" does not exist', "Connect as admin.")
-        if (database := options.pop("database", "postgres")) != "postgres":
-            raise RefusedError(
-                "3D000", f'database "{database}" does not exist', "A cluster has one: postgres."
-            )
-        return Backend(behind.address, user, behind.password, options)
-
-    def _converse(self, channel: Channel, backend: Backend, host: str) -> None:
-        key = secrets.token_bytes(8)
-        send_login_success(channel, backend.parameters, key)
-        began = monotonic()
-        overtake = partial(self._overtake, backend.address)
-        transaction = Transaction(backend, self._age_seconds, overtake, partial(self._note, host))
-        session = Session(channel, backend, transaction)
-        with self._lock:
-            self._running[key] = backend, session
-        try:
-            session.serve(lambda: began + self._real(LIFE_SECONDS))
-        except (ClosedError, OSError):
-            raise
-        except Exception:
-            channel.send_fatal_error(RefusedError("XX000", FAILED))
-            raise
-        finally:
-            with self._lock:
-                self._running.pop(key, None)
-
-    def _age_seconds(self) -> float:
-        """How long a transaction may last, in real seconds."""
-        return self._real(AGE_SECONDS)
-
-    def _overtake(self, address: Address, servers: Collection[int]) -> None:
-        for relay in self._relays():
-            with relay._lock:
-                running = list(relay._running.values())
-            for backend, session in running:
-                if backend.address == address and backend.pid in servers:
-                    session.overtake()
-
-    def _note(self, host: str, outcome: Outcome) -> None:
-        """Remember a transaction's outcome."""
-        with self._lock:
-            self._outcomes.setdefault(host, deque(maxlen=OUTCOMES)).append(outcome)
-
-    def cancel_statement(self, key: bytes) -> None:
-        with self._lock:
-            running = self._running.get(key)
-        if running is not None:
-            running[0].cancel()
+def rewrite_create_index_async(statement: Statement) -> str:
+    """Return a query that creates the index and returns its job id, which sys.jobs lists (FACTS 10.22)."""
+    command = statement.text_without_token(statement.words.index("async")).replace("'", "''")
+    return f"SELECT sys.lab_create_index('{command}', '{statement.job_id}') AS job_id"

@@ -1,1 +1,1 @@
-"""The database engines, each with all that the region asks it. What runs their servers is in `cluster/`."""
+"""The database engines: their properties, versions and validation rules. Their servers run in `dataplane/`."""

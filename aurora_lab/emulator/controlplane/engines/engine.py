@@ -1,4 +1,4 @@
-"""What the region asks an engine. `known.py` lists them, and finds the one of a stored document."""
+"""The interface of a database engine. `registry.py` lists the engines, and finds the one for a document."""
 
 from __future__ import annotations
 
@@ -13,194 +13,210 @@ from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combin
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 
 if TYPE_CHECKING:
-    from aurora_lab.emulator.controlplane.engines.versions import Catalogue, Engines
+    from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue, VersionManager
     from aurora_lab.emulator.dataplane.plane import ClusterPlane
     from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
     from aurora_lab.emulator.runtime.base import Runtime
 
-Lifecycle = tuple[str, str, str | None]
-"""Release, end of standard support, and end of Extended Support, if AWS has said when."""
+SupportDates = tuple[str, str, str | None]
+"""The dates of release, end of standard support, and end of Extended Support (None if not announced)."""
 
 
 class Engine(ABC):
-    """One database engine. It has no state; `Engines` has the versions that are on this machine."""
+    """One database engine. It is stateless: `VersionManager` tracks the versions installed on this machine."""
 
-    # Names and words.
+    # Names and descriptions.
 
     name: ClassVar[str]
-    """As `aurora-mysql`."""
-    product: ClassVar[str]
-    """Its name in a sentence."""
-    title: ClassVar[str]
+    """AWS's name, such as `aurora-mysql`."""
+    display_name: ClassVar[str]
+    """The name to use in messages."""
+    description: ClassVar[str]
     """The API's `DBEngineDescription`."""
-    client: ClassVar[str]
-    """The program, and the lab's command, that connects to it by hand."""
+    client_program: ClassVar[str]
+    """The interactive client, which is also the name of the lab's command that runs it."""
     license: ClassVar[str]
     character_set: ClassVar[tuple[str, str]]
-    """The default one, and its description."""
-    lifecycles: ClassVar[Mapping[str, Lifecycle]]
+    """The default character set and its description."""
+    support_dates: ClassVar[Mapping[str, SupportDates]]
     """By major version."""
-    of_aurora: ClassVar[bool] = True
-    """Whether its instances are in clusters."""
+    is_aurora: ClassVar[bool] = True
+    """Whether its instances belong to clusters."""
 
     # Databases and connections.
 
-    port: ClassVar[int | None] = None
-    """The port of a new cluster; None for the region's own."""
-    greets: ClassVar[bool] = False
-    """Whether a server speaks first, so that a client can't say in time which endpoint it wants."""
-    first_database: ClassVar[str]
-    """The database of a cluster that was made without one."""
-    longest_database: ClassVar[int] = 63
+    default_port: ClassVar[int | None] = None
+    """The port of a new cluster, or None for the region's default port."""
+    server_speaks_first: ClassVar[bool] = False
+    """Whether the server sends the first handshake packet, before the client can name its endpoint."""
+    default_database: ClassVar[str]
+    """The database of a cluster that was created without DatabaseName."""
+    max_database_name_length: ClassVar[int] = 63
     reserved_users: ClassVar[frozenset[str]]
     reserved_databases: ClassVar[frozenset[str]]
-    reserved_prefixes: ClassVar[tuple[str, ...]] = ()
-    """How no user's name may begin."""
-    options_only: ClassVar[bool] = False
-    """Whether a server only gets the parameters that users have set, which a table of the lab's describes."""
+    reserved_user_prefixes: ClassVar[tuple[str, ...]] = ()
+    passes_only_user_parameters: ClassVar[bool] = False
+    """Whether a server gets only the parameters that users have set. A table in the lab then describes them."""
 
-    # What it doesn't do.
+    # Unsupported features.
 
-    never: ClassVar[Mapping[str, str]] = {}
-    """What AWS doesn't have for this engine: its words, by the request's parameter."""
-    lacks: ClassVar[Mapping[str, str]] = {}
-    """What AWS has and this region lacks: the reason, by the request's parameter or by what is asked for."""
+    unsupported_by_aws: ClassVar[Mapping[str, str]] = {}
+    """AWS's error messages for request parameters that it refuses for this engine."""
+    unsupported_locally: ClassVar[Mapping[str, str]] = {}
+    """Features that AWS has but the emulator lacks: the reason, by request parameter or feature name."""
 
     # Logs and sessions.
 
     log_types: ClassVar[tuple[str, ...]]
     """API `CreateDBCluster.EnableCloudwatchLogsExports`."""
-    log_entry: ClassVar[re.Pattern[bytes]]
-    """Matches the beginning of an entry, with its time as the first group."""
-    log_stream: ClassVar[str] = "{}"
+    log_entry_pattern: ClassVar[re.Pattern[bytes]]
+    """Matches the start of a server log entry. The first group is its timestamp."""
+    log_stream_template: ClassVar[str] = "{}"
     """The name of an instance's stream in CloudWatch Logs."""
-    active_sessions: ClassVar[str]
-    """The query for a sample of Performance Insights: event, type of event, statement, user, host, database,
-    application, type of session.
+    active_sessions_query: ClassVar[str]
+    """The query that samples sessions for Performance Insights.
+
+    Its columns are: wait event, wait event type, statement, user, host, database, application, session type.
     """
-    waits: ClassVar[Mapping[tuple[str, str], tuple[str, str]]] = {}
-    """AWS's names for events that a server here reports under others."""
+    wait_event_names: ClassVar[Mapping[tuple[str, str], tuple[str, str]]] = {}
+    """Maps the wait events that a local server reports to AWS's names for them."""
 
     # Versions.
 
     @abstractmethod
-    def has(self, version: str) -> bool:
-        """Whether a version is one of this engine's."""
+    def has_version(self, version: str) -> bool:
+        """Return whether a version number belongs to this engine."""
 
     @abstractmethod
-    def major(self, version: str) -> str:
-        """As `17` or `8.4`."""
+    def major_version(self, version: str) -> str:
+        """Return the major version, such as `17` or `8.4`."""
 
     @abstractmethod
-    def versions(self, engines: Engines) -> Sequence[str]:
-        """The versions that instances can have, the oldest first."""
+    def offered_versions(self, version_manager: VersionManager) -> Sequence[str]:
+        """Return the versions that instances can have, oldest first."""
 
     @abstractmethod
-    def latest(self, engines: Engines, version: str | None) -> str | None:
-        """The offered version for a major one, or the default for None."""
+    def latest_version(self, version_manager: VersionManager, version: str | None) -> str | None:
+        """Return the offered version for a major version, or the default version for None."""
 
-    def installed(self, engines: Engines, version: str | None) -> str:
-        """The full version for a request. Raises InvalidParameterCombination if the region can't run it."""
-        found = self.latest(engines, version) or version
-        if found is None or found not in (offered := self.versions(engines)):
+    def resolve_and_install(self, version_manager: VersionManager, version: str | None) -> str:
+        """Return the full version for a request, installed if necessary.
+
+        Raise InvalidParameterCombination if the region can't run it.
+        """
+        resolved = self.latest_version(version_manager, version) or version
+        if resolved is None or resolved not in (offered := self.offered_versions(version_manager)):
             raise invalid_parameter_combination(
                 f"Cannot find version {version} for {self.name}. This local region has {', '.join(offered)}."
             )
         try:
-            return self._install(engines, found)
+            return self._install(version_manager, resolved)
         except RuntimeUnavailableError as error:
             raise invalid_parameter_combination(str(error)) from error
 
     @abstractmethod
-    def _install(self, engines: Engines, version: str) -> str:
-        """Install an offered version, unless its first server does; returns the one that runs its data."""
+    def _install(self, version_manager: VersionManager, version: str) -> str:
+        """Install an offered version, unless its first server does that. Return the version that will actually run."""
 
     @abstractmethod
-    def present(self, engines: Engines, version: str) -> str:
-        """The minor version that data of a version have now: an update of the lab may bring a later one."""
+    def effective_version(self, version_manager: VersionManager, version: str) -> str:
+        """Return the minor version that now runs data of `version`. An update of the lab may bring a later one."""
 
     @abstractmethod
-    def catalogue(self, engines: Engines, version: str) -> Catalogue:
-        """A version and its parameters."""
+    def parameter_catalogue(self, version_manager: VersionManager, version: str) -> ParameterCatalogue:
+        """Return the parameter catalogue of a version."""
 
     @abstractmethod
-    def describe(self, version: str) -> str:
-        """The API's `DBEngineVersionDescription`."""
+    def version_description(self, version: str) -> str:
+        """Return the API's `DBEngineVersionDescription`."""
 
     @abstractmethod
-    def capacity(self, version: str) -> dict[str, Any]:
-        """The range of ACUs that a version has."""
+    def capacity_limits(self, version: str) -> dict[str, Any]:
+        """Return the minimum and maximum ACUs that a version supports."""
 
-    def check_capacity(self, version: str, scaling: Mapping[str, float]) -> None:  # noqa: B027 - needn't be stricter
-        """Check a range that AWS has for some version. Raises InvalidParameterValue."""
+    def validate_capacity_range(self, version: str, scaling: Mapping[str, float]) -> None:  # noqa: B027 - optional hook
+        """Raise InvalidParameterValue if this version doesn't support an otherwise valid capacity range."""
 
     # Servers.
 
-    plane_kind: ClassVar[str]
-    """The class of its data plane, as `module:class`: most programs need no servers, or not of this engine."""
-    archive_kind: ClassVar[str] = "aurora_lab.emulator.dataplane.wal_archive:BackupArchive"
-    """The class of its backups."""
-    upgrade_kind: ClassVar[str] = "aurora_lab.emulator.controlplane.clusters.steps:Upgrade"
+    data_plane_class: ClassVar[str]
+    """The data plane's class as `module:class`. It is imported lazily, since most programs don't need it."""
+    archive_class: ClassVar[str] = "aurora_lab.emulator.dataplane.wal_archive:BackupArchive"
+    """The class of its backup archives."""
+    upgrade_class: ClassVar[str] = "aurora_lab.emulator.controlplane.clusters.upgrade_steps:EngineUpgrade"
     """The class that upgrades its volumes."""
-    data_api_kind: ClassVar[str] = "aurora_lab.emulator.controlplane.data_api.postgresql:PostgreSqlSession"
+    data_api_session_class: ClassVar[str] = (
+        "aurora_lab.emulator.controlplane.data_api.postgresql:PostgreSqlSession"
+    )
     """The class of the Data API's connections to its servers."""
 
     @abstractmethod
-    def template(self, engines: Engines, version: str, folder: Path) -> Any:
-        """The template for the volume in `folder`, with the runtime for its servers."""
+    def volume_template(self, version_manager: VersionManager, version: str, folder: Path) -> Any:
+        """Return the template for the volume in `folder`, which also has the runtime for its servers."""
 
-    def plane(
-        self, engines: Engines, version: str, folder: Path, backup: Path, secrets: tuple[Path, Path, str]
+    def create_data_plane(
+        self,
+        version_manager: VersionManager,
+        version: str,
+        folder: Path,
+        backup: Path,
+        secrets: tuple[Path, Path, str],
     ) -> ClusterPlane:
-        """The servers of a cluster or an instance. `secrets`: certificate, key, and the administrator's password."""
-        template, kind = self.template(engines, version, folder), resolve_name(self.plane_kind)
-        made: ClusterPlane = kind(template.runtime, folder, template, *secrets, backup)
-        return made
+        """Create the data plane of a cluster or RDS instance.
 
-    def archive(self, runtime: Runtime, folder: Path) -> BackupArchive:
-        """The backup of a deleted cluster."""
-        made: BackupArchive = resolve_name(self.archive_kind)(runtime, folder)
-        return made
+        `secrets` holds the TLS certificate, its key, and the administrator's password.
+        """
+        template, plane_class = (
+            self.volume_template(version_manager, version, folder),
+            resolve_name(self.data_plane_class),
+        )
+        data_plane: ClusterPlane = plane_class(template.runtime, folder, template, *secrets, backup)
+        return data_plane
 
-    def crashed_on_request(self, folder: Path) -> bool:  # noqa: ARG002 - PostgreSQL restarts by itself then
-        """Whether a query has ended the writer of the cluster in this folder, after which AWS doesn't fail over."""
+    def open_archive(self, runtime: Runtime, folder: Path) -> BackupArchive:
+        """Return the backup archive in `folder`, for a cluster that has been deleted."""
+        backup_archive: BackupArchive = resolve_name(self.archive_class)(runtime, folder)
+        return backup_archive
+
+    def has_injected_crash(self, folder: Path) -> bool:  # noqa: ARG002 - PostgreSQL restarts by itself
+        """Return whether a fault injection query has crashed the cluster's writer. AWS doesn't fail over then."""
         return False
 
-    def log(self, folder: Path, server: str) -> Path:
-        """The log of a server, by its resource id, in its cluster's folder."""
-        return folder / "instances" / f"{server}.log"
+    def server_log_path(self, folder: Path, resource_id: str) -> Path:
+        """Return the path of a server's log within its cluster's folder."""
+        return folder / "instances" / f"{resource_id}.log"
 
     @abstractmethod
-    def log_files(self, log: Path) -> Mapping[str, Path] | None:
-        """The log files of the server with this log, by their names in RDS; None if RDS divides it into hours."""
+    def list_log_files(self, log: Path) -> Mapping[str, Path] | None:
+        """Return a server's log files by their RDS names, or None if RDS splits its log into hourly files."""
 
     @abstractmethod
-    def exports(self, log: Path) -> Mapping[str, Path]:
-        """The log files that there are for CloudWatch Logs, by their type."""
+    def exportable_logs(self, log: Path) -> Mapping[str, Path]:
+        """Return the log files that can be exported to CloudWatch Logs, by log type."""
 
-    # What all engines check alike.
+    # Validation that is common to all engines.
 
-    def check(self, asked: Mapping[str, Any]) -> None:
-        """Check a request for a cluster or an instance. Raises InvalidParameterCombination."""
-        for name, words in self.never.items():
-            if asked.get(name):
-                raise invalid_parameter_combination(words)
-        for name in self.lacks:
-            if asked.get(name):
-                self.require(name)
+    def validate_supported_params(self, params: Mapping[str, Any]) -> None:
+        """Raise InvalidParameterCombination if a cluster or instance request uses an unsupported feature."""
+        for name, message in self.unsupported_by_aws.items():
+            if params.get(name):
+                raise invalid_parameter_combination(message)
+        for name in self.unsupported_locally:
+            if params.get(name):
+                self.require_feature(name)
 
-    def require(self, feature: str, what: str = "") -> None:
-        """Check that the region has something for this engine; `what` names it in the message, as at its beginning.
+    def require_feature(self, feature: str, subject: str = "") -> None:
+        """Raise InvalidParameterCombination if the emulator lacks a feature for this engine.
 
-        Raises InvalidParameterCombination.
+        `subject` replaces the feature's name at the start of the message.
         """
-        if reason := self.lacks.get(feature):
+        if reason := self.unsupported_locally.get(feature):
             raise invalid_parameter_combination(
-                f"{what or feature} is not offered by this local region for {self.name}: {reason}."
+                f"{subject or feature} is not offered by this local region for {self.name}: {reason}."
             )
 
-    def check_log_types(self, version: str, names: Sequence[str]) -> None:
-        """Check the types of logs to export. Raises InvalidParameterCombination."""
+    def validate_log_types(self, version: str, names: Sequence[str]) -> None:
+        """Raise InvalidParameterCombination for log types that this engine can't export."""
         if unknown := [name for name in names if name not in self.log_types]:
             listed = ", ".join(f"'{name}'" for name in unknown)
             raise invalid_parameter_combination(
@@ -208,23 +224,26 @@ class Engine(ABC):
                 "For supported log types, see the documentation."
             )
 
-    def check_username(self, name: str) -> None:
-        """Raises InvalidParameterValue. The API model has 1–16 characters; the guide allows 1–63 (FACTS 1.27)."""
+    def validate_master_username(self, name: str) -> None:
+        """Raise InvalidParameterValue for an invalid or reserved name.
+
+        The limit of 16 characters is the API model's. The user guide allows 63 (FACTS 1.27).
+        """
         if not re.fullmatch(r"[A-Za-z][A-Za-z0-9_]{0,15}", name):
             raise invalid_parameter_value(
                 f"Invalid master user name {name}: 1 to 16 letters, digits and underscores, a letter first."
             )
-        if name.lower() in self.reserved_users or name.lower().startswith(self.reserved_prefixes):
+        if name.lower() in self.reserved_users or name.lower().startswith(self.reserved_user_prefixes):
             raise invalid_parameter_value(
                 f"MasterUsername {name} cannot be used as it is a reserved word used by the engine"
             )
 
-    def check_database(self, name: str) -> None:
-        """Raises InvalidParameterValue."""
-        if len(name) > self.longest_database or not re.fullmatch(r"[A-Za-z][A-Za-z0-9_]*", name):
+    def validate_database_name(self, name: str) -> None:
+        """Raise InvalidParameterValue for an invalid or reserved name."""
+        if len(name) > self.max_database_name_length or not re.fullmatch(r"[A-Za-z][A-Za-z0-9_]*", name):
             raise invalid_parameter_value(
                 "DatabaseName must begin with a letter and contain only alphanumeric characters, at most "
-                f"{self.longest_database}: {name}"
+                f"{self.max_database_name_length}: {name}"
             )
         if name.lower() in self.reserved_databases:
             raise invalid_parameter_value(f"Database name {name} cannot be used. It is a reserved word.")

@@ -1,4 +1,4 @@
-"""What the region says of Aurora MySQL."""
+"""The Aurora MySQL engine."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combination, invalid_parameter_value
-from aurora_lab.emulator.controlplane.engines.engine import Engine, Lifecycle
+from aurora_lab.emulator.controlplane.engines.engine import Engine, SupportDates
 from aurora_lab.emulator.dataplane.layout import read_writer_id
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.mysql.binaries import (
@@ -26,11 +26,11 @@ from aurora_lab.emulator.runtime.mysql.versions import (
 )
 
 if TYPE_CHECKING:
-    from aurora_lab.emulator.controlplane.engines.versions import Catalogue, Engines
+    from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue, VersionManager
     from aurora_lab.emulator.dataplane.mysql.template import MySqlTemplate
 
-# The first versions that scale to 256 ACUs, and that pause at 0 (FACTS 5.2). Those with 384 are later than any here.
-_TO_256_FROM, _PAUSES_FROM = (3, 6), (3, 8)
+# The first versions that scale to 256 ACUs, and that pause at 0 (FACTS 5.2). No version here supports 384.
+_MIN_VERSION_FOR_256_ACUS, _MIN_VERSION_FOR_AUTO_PAUSE = (3, 6), (3, 8)
 # The reserved words of MySQL 8.0 and 8.4 (`information_schema.KEYWORDS`): each would always need backquotes.
 _WORDS = """accessible add all alter analyze and as asc asensitive before between bigint binary blob both by call
     cascade case change char character check collate column condition constraint continue convert create cross
@@ -54,32 +54,32 @@ _WORDS = """accessible add all alter analyze and as asc asensitive before betwee
     utc_timestamp values varbinary varchar varcharacter varying virtual when where while window with write xor
     year_month zerofill"""
 RESERVED_WORDS = frozenset(_WORDS.split())
-ERRORS = "error/mysql-error-running.log"
-SLOW = "slowquery/mysql-slowquery.log"
-GENERAL = "general/mysql-general.log"
-AUDIT = ("audit.log.1", "audit.log.0")
+ERROR_LOG = "error/mysql-error-running.log"
+SLOW_QUERY_LOG = "slowquery/mysql-slowquery.log"
+GENERAL_LOG = "general/mysql-general.log"
+AUDIT_LOGS = ("audit.log.1", "audit.log.0")
 """The files that `runtime/mysql/audit_log.h` writes, the older one first."""
 
 
 class AuroraMySql(Engine):
     name = "aurora-mysql"
-    product = title = "Aurora MySQL"
-    client = "mysql"
+    display_name = description = "Aurora MySQL"
+    client_program = "mysql"
     license = "general-public-license"
     character_set = ("utf8mb4", "UTF-8 Unicode")
     # Release (RN 3.01.0; FACTS 12.5), end of standard support, end of Extended Support (FACTS 12.8).
-    lifecycles: ClassVar[Mapping[str, Lifecycle]] = {
+    support_dates: ClassVar[Mapping[str, SupportDates]] = {
         "8.0": ("2021-11-18", "2028-04-30", "2029-07-31"),
         "8.4": ("2026-05-21", "2032-04-30", None),
     }
-    port = 3306  # FACTS 3.8
-    greets = True
-    first_database = ""
-    longest_database = 64
+    default_port = 3306  # FACTS 3.8
+    server_speaks_first = True
+    default_database = ""
+    max_database_name_length = 64
     reserved_users = RESERVED_WORDS | {"rdsadmin", "rdsproxyadmin", "rdsrepladmin", "rds_superuser_role"}
     reserved_databases = RESERVED_WORDS | {"information_schema", "mysql", "performance_schema", "sys"}
-    options_only = True
-    lacks: ClassVar[Mapping[str, str]] = {
+    passes_only_user_parameters = True
+    unsupported_locally: ClassVar[Mapping[str, str]] = {
         **({} if sys.platform == "linux" else {"EnableIAMDatabaseAuthentication": "its plugin is for Linux"}),
         "GlobalClusterIdentifier": "global databases are of Aurora PostgreSQL here",
         "RDS Proxy": "proxies speak to PostgreSQL here",
@@ -88,14 +88,14 @@ class AuroraMySql(Engine):
         "another version": "upgrade the cluster when it is restored",
         "storage nodes": "has no storage nodes in the lab",
     }
-    plane_kind = "aurora_lab.emulator.dataplane.mysql.plane:MySqlPlane"
-    archive_kind = "aurora_lab.emulator.dataplane.mysql.backup:MySqlArchive"
-    upgrade_kind = "aurora_lab.emulator.controlplane.clusters.mysql_upgrade:MySqlUpgrade"
-    data_api_kind = "aurora_lab.emulator.controlplane.data_api.mysql:MySqlSession"
+    data_plane_class = "aurora_lab.emulator.dataplane.mysql.plane:MySqlPlane"
+    archive_class = "aurora_lab.emulator.dataplane.mysql.backup:MySqlArchive"
+    upgrade_class = "aurora_lab.emulator.controlplane.clusters.mysql_upgrade:MySqlUpgrade"
+    data_api_session_class = "aurora_lab.emulator.controlplane.data_api.mysql:MySqlSession"
     log_types = ("audit", "error", "general", "instance", "slowquery", "iam-db-auth-error")
-    log_entry = re.compile(rb"^(?:# Time: )?(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)\.\d+Z", re.MULTILINE)
-    # MySQL's performance schema is off by default, so a session's state has to tell.
-    active_sessions = """
+    log_entry_pattern = re.compile(rb"^(?:# Time: )?(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)\.\d+Z", re.MULTILINE)
+    # MySQL's Performance Schema is off by default, so the wait event is derived from the session's state.
+    active_sessions_query = """
 SELECT event, IF(event = 'CPU', event, SUBSTRING_INDEX(event, '/', 1)), info, user, host, db, '', 'Foreground'
 FROM (
   SELECT CASE
@@ -112,28 +112,32 @@ FROM (
 ) AS sessions
 """
 
-    def has(self, version: str) -> bool:
+    def has_version(self, version: str) -> bool:
         return version.startswith("8.")
 
-    def major(self, version: str) -> str:
+    def major_version(self, version: str) -> str:
         return major_version(version)
 
-    def versions(self, engines: Engines) -> Sequence[str]:  # noqa: ARG002 - servers fetch theirs
+    def offered_versions(self, version_manager: VersionManager) -> Sequence[str]:  # noqa: ARG002 - servers fetch theirs
         return tuple(MYSQL_VERSIONS)
 
-    def latest(self, engines: Engines, version: str | None) -> str | None:  # noqa: ARG002 - as above
-        """From 8.4 on, AWS's name has the number twice, as `8.4.mysql_aurora.8.4.7` (FACTS 12.16)."""
+    def latest_version(self, version_manager: VersionManager, version: str | None) -> str | None:  # noqa: ARG002 - as above
+        """Return the newest matching version.
+
+        From 8.4 on, AWS's names look like `8.4.mysql_aurora.8.4.7` (FACTS 12.16).
+        """
         if version is None:
             return default_version()
-        found = [
-            each
-            for each in MYSQL_VERSIONS
-            if version == major_version(each) or _numbers(version) == _numbers(each)
+        matches = [
+            offered
+            for offered in MYSQL_VERSIONS
+            if version == major_version(offered)
+            or _major_and_aurora_version(version) == _major_and_aurora_version(offered)
         ]
-        return found[-1] if found else None
+        return matches[-1] if matches else None
 
-    def _install(self, engines: Engines, version: str) -> str:  # noqa: ARG002 - as above
-        """Check that the learner's own MySQL, if one is named, can be used."""
+    def _install(self, version_manager: VersionManager, version: str) -> str:  # noqa: ARG002 - as above
+        """Check that the user's own MySQL installation is usable, if one is configured."""
         try:
             configured_binaries()
         except RuntimeUnavailableError as error:
@@ -142,31 +146,33 @@ FROM (
             ) from error
         return version
 
-    def present(self, engines: Engines, version: str) -> str:  # noqa: ARG002 - known when a server starts
+    def effective_version(self, version_manager: VersionManager, version: str) -> str:  # noqa: ARG002 - known when a server starts
         return version
 
-    def catalogue(self, engines: Engines, version: str) -> Catalogue:  # noqa: ARG002 - the lab has one table for all
-        from aurora_lab.emulator.controlplane.engines.versions import Catalogue  # noqa: PLC0415 - the command line needs no servers
+    def parameter_catalogue(self, version_manager: VersionManager, version: str) -> ParameterCatalogue:  # noqa: ARG002 - the lab has one table for all
+        from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue  # noqa: PLC0415 - the command line needs no servers
 
-        return Catalogue(version, [])
+        return ParameterCatalogue(version, [])
 
-    def describe(self, version: str) -> str:
-        own = aurora_version_number(version)
+    def version_description(self, version: str) -> str:
+        aurora_version = aurora_version_number(version)
         compatible = (
-            own if major_version(own) == major_version(version) else MYSQL_VERSIONS.get(version, version)
+            aurora_version
+            if major_version(aurora_version) == major_version(version)
+            else MYSQL_VERSIONS.get(version, version)
         )
-        return f"Aurora MySQL {own} (compatible with MySQL {compatible})"
+        return f"Aurora MySQL {aurora_version} (compatible with MySQL {compatible})"
 
-    def capacity(self, version: str) -> dict[str, Any]:
-        # As (3, 5, 2); from 8.4 on, the numbers are MySQL's, which are higher.
-        aurora = parse_version(aurora_version_number(version))
+    def capacity_limits(self, version: str) -> dict[str, Any]:
+        # A tuple such as (3, 5, 2). From 8.4 on, Aurora uses MySQL's numbers, which are higher.
+        aurora_version = parse_version(aurora_version_number(version))
         return {
-            "MinCapacity": 0.0 if aurora >= _PAUSES_FROM else 0.5,
-            "MaxCapacity": 256.0 if aurora >= _TO_256_FROM else 128.0,
+            "MinCapacity": 0.0 if aurora_version >= _MIN_VERSION_FOR_AUTO_PAUSE else 0.5,
+            "MaxCapacity": 256.0 if aurora_version >= _MIN_VERSION_FOR_256_ACUS else 128.0,
         }
 
-    def check_capacity(self, version: str, scaling: Mapping[str, float]) -> None:
-        limits = self.capacity(version)
+    def validate_capacity_range(self, version: str, scaling: Mapping[str, float]) -> None:
+        limits = self.capacity_limits(version)
         for name in ("MinCapacity", "MaxCapacity"):
             if not limits["MinCapacity"] <= scaling[name] <= limits["MaxCapacity"]:
                 raise invalid_parameter_value(
@@ -174,32 +180,35 @@ FROM (
                     f"{limits['MinCapacity']:g} to {limits['MaxCapacity']:g} ACUs."
                 )
 
-    def template(self, engines: Engines, version: str, folder: Path) -> MySqlTemplate:  # noqa: ARG002 - as above
-        # Most regions have no such cluster.
+    def volume_template(self, version_manager: VersionManager, version: str, folder: Path) -> MySqlTemplate:  # noqa: ARG002 - as above
+        # Imported lazily, since most regions have no MySQL cluster.
         from aurora_lab.emulator.dataplane.mysql.template import MySqlTemplate  # noqa: PLC0415
         from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime  # noqa: PLC0415
 
-        return MySqlTemplate(MySqlRuntime(version), engines.default.template.folder, version)
+        return MySqlTemplate(MySqlRuntime(version), version_manager.default.template.folder, version)
 
-    def crashed_on_request(self, folder: Path) -> bool:
+    def has_injected_crash(self, folder: Path) -> bool:
         return (folder / "volume/seed" / CRASH_MARKER).exists()
 
-    def log(self, folder: Path, server: str) -> Path:
-        """The writer's log is the volume's, so after a failover the log goes on that the previous writer has begun."""
-        return folder / "volume/seed.log" if read_writer_id(folder) == server else super().log(folder, server)
+    def server_log_path(self, folder: Path, resource_id: str) -> Path:
+        """Return the volume's log for the writer, so that the same log continues after a failover."""
+        return (
+            folder / "volume/seed.log"
+            if read_writer_id(folder) == resource_id
+            else super().server_log_path(folder, resource_id)
+        )
 
-    def log_files(self, log: Path) -> Mapping[str, Path]:
-        """A server writes them beside and into its data directory."""
-        found = {ERRORS: log}
-        for file in log.with_suffix("").glob("*.log"):  # named after this machine
-            found[SLOW if file.stem.endswith("-slow") else GENERAL] = file
-        found |= {f"audit/{name}": log.with_suffix("") / name for name in AUDIT}
-        return {name: file for name, file in found.items() if file.is_file()}
+    def list_log_files(self, log: Path) -> Mapping[str, Path]:
+        """Return the error log, which is next to the data directory, and the other logs, which are inside it."""
+        files = {ERROR_LOG: log}
+        for file in log.with_suffix("").glob("*.log"):  # MySQL names these after the host.
+            files[SLOW_QUERY_LOG if file.stem.endswith("-slow") else GENERAL_LOG] = file
+        files |= {f"audit/{name}": log.with_suffix("") / name for name in AUDIT_LOGS}
+        return {name: file for name, file in files.items() if file.is_file()}
 
-    def exports(self, log: Path) -> Mapping[str, Path]:
-        return {name.partition("/")[0]: file for name, file in self.log_files(log).items()}
+    def exportable_logs(self, log: Path) -> Mapping[str, Path]:
+        return {name.partition("/")[0]: file for name, file in self.list_log_files(log).items()}
 
 
-def _numbers(version: str) -> tuple[str, str]:
-    """MySQL's major version, and Aurora's own version."""
+def _major_and_aurora_version(version: str) -> tuple[str, str]:
     return major_version(version), aurora_version_number(version)

@@ -1,4 +1,4 @@
-"""What the region says of PostgreSQL's engines: Aurora PostgreSQL, and RDS for PostgreSQL."""
+"""The PostgreSQL engines: Aurora PostgreSQL, and RDS for PostgreSQL."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
-from aurora_lab.emulator.controlplane.engines.engine import Engine, Lifecycle
+from aurora_lab.emulator.controlplane.engines.engine import Engine, SupportDates
 from aurora_lab.emulator.dataplane.layout import volume_major_version
 
 if TYPE_CHECKING:
-    from aurora_lab.emulator.controlplane.engines.versions import Catalogue, Engines
+    from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue, VersionManager
     from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 
 _WORDS = """all analyse analyze and any array as asc asymmetric both case cast check collate column constraint create
@@ -21,114 +21,126 @@ _WORDS = """all analyse analyze and any array as asc asymmetric both case cast c
     session_user some symmetric system_user table then to trailing true union unique user using variadic when where
     window with"""
 RESERVED_WORDS = frozenset(_WORDS.split())
-"""PostgreSQL's reserved key words (`pg_get_keywords()`, catcode R): a role's name would need quotes."""
+"""PostgreSQL's reserved keywords (`pg_get_keywords()`, catcode R), which would need quotes as role names."""
 
-# The minor versions from which Aurora pauses at 0 ACUs, or scales to 256 or 384 (FACTS 5.2).
-PAUSES_FROM: Final[Mapping[int, int]] = {13: 15, 14: 12, 15: 7, 16: 3}
-TO_256_FROM: Final[Mapping[int, int]] = {13: 13, 14: 10, 15: 5, 16: 1}
-TO_384_FROM: Final[Mapping[int, int]] = {14: 23, 15: 18, 16: 14, 17: 10, 18: 4}
+# For each major version, the first minor version that can pause at 0 ACUs, or scale to 256 or 384 (FACTS 5.2).
+MIN_MINOR_FOR_AUTO_PAUSE: Final[Mapping[int, int]] = {13: 15, 14: 12, 15: 7, 16: 3}
+MIN_MINOR_FOR_256_ACUS: Final[Mapping[int, int]] = {13: 13, 14: 10, 15: 5, 16: 1}
+MIN_MINOR_FOR_384_ACUS: Final[Mapping[int, int]] = {14: 23, 15: 18, 16: 14, 17: 10, 18: 4}
 
 
 class AuroraPostgreSql(Engine):
     name = "aurora-postgresql"
-    product = "Aurora PostgreSQL"
-    title = "Aurora (PostgreSQL)"
-    client = "psql"
+    display_name = "Aurora PostgreSQL"
+    description = "Aurora (PostgreSQL)"
+    client_program = "psql"
     license = "postgresql-license"
     character_set = ("UTF8", "Unicode, 8-bit")
-    # Release and end of standard support: RN release calendar (FACTS 1.21); 18 went GA in June 2026 (FACTS 1.23),
-    # its end is not published. Then the end of RDS Extended Support: the same calendar.
-    lifecycles: ClassVar[Mapping[str, Lifecycle]] = {
+    # All dates are from the release calendar in the release notes (FACTS 1.21). Version 18 went GA in June 2026
+    # (FACTS 1.23), but its end of support isn't published.
+    support_dates: ClassVar[Mapping[str, SupportDates]] = {
         "14": ("2022-02-24", "2027-02-28", "2030-02-28"),
         "15": ("2023-02-08", "2028-02-29", "2031-02-28"),
         "16": ("2024-01-31", "2029-02-28", "2032-02-28"),
         "17": ("2025-05-01", "2030-02-28", "2033-02-28"),
     }
-    first_database = "postgres"
+    default_database = "postgres"
     reserved_users = RESERVED_WORDS | {"rdsadmin", "rds_superuser", "rdsrepladmin", "admin", "public", "none"}
     reserved_databases = RESERVED_WORDS | {"rdsadmin", "template0", "template1"}
-    reserved_prefixes = ("pg_",)
-    never: ClassVar[Mapping[str, str]] = {
+    reserved_user_prefixes = ("pg_",)
+    unsupported_by_aws: ClassVar[Mapping[str, str]] = {
         "BacktrackWindow": "Backtrack is not supported for the aurora-postgresql engine."
     }
     log_types: ClassVar[tuple[str, ...]] = ("instance", "postgresql", "iam-db-auth-error")
-    log_entry = re.compile(rb"^(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d) UTC:", re.MULTILINE)
-    log_stream = "{}.0"
-    plane_kind = "aurora_lab.emulator.dataplane.global_plane:GlobalPlane"
-    # It leaves out its own session.
-    active_sessions = """
+    log_entry_pattern = re.compile(rb"^(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d) UTC:", re.MULTILINE)
+    log_stream_template = "{}.0"
+    data_plane_class = "aurora_lab.emulator.dataplane.global_plane:GlobalPlane"
+    # The query excludes its own session.
+    active_sessions_query = """
 select coalesce(wait_event, 'CPU'), coalesce(wait_event_type, 'CPU'), query, usename,
   coalesce(host(client_addr), ''), datname, application_name, backend_type
 from pg_stat_activity
 where state = 'active' and backend_type in ('client backend', 'parallel worker') and usename <> current_user
 """
-    # A commit's wait for storage; here, PostgreSQL reports a wait for the storage nodes.
-    waits: ClassVar[Mapping[tuple[str, str], tuple[str, str]]] = {("SyncRep", "IPC"): ("XactSync", "IO")}
+    # A commit that waits for the storage nodes shows as SyncRep here, and as XactSync on Aurora.
+    wait_event_names: ClassVar[Mapping[tuple[str, str], tuple[str, str]]] = {
+        ("SyncRep", "IPC"): ("XactSync", "IO")
+    }
 
-    def has(self, version: str) -> bool:
-        """PostgreSQL 8 is older than Aurora."""
+    def has_version(self, version: str) -> bool:
+        """Return False only for 8.x, which is MySQL's: PostgreSQL 8 is older than Aurora."""
         return not version.startswith("8.")
 
-    def major(self, version: str) -> str:
+    def major_version(self, version: str) -> str:
         return version.split(".", maxsplit=1)[0]
 
-    def versions(self, engines: Engines) -> Sequence[str]:
-        return engines.versions()
+    def offered_versions(self, version_manager: VersionManager) -> Sequence[str]:
+        return version_manager.offered_versions()
 
-    def latest(self, engines: Engines, version: str | None) -> str | None:
-        return engines.default.version if version is None else engines.latest(version)
+    def latest_version(self, version_manager: VersionManager, version: str | None) -> str | None:
+        return (
+            version_manager.default.version
+            if version is None
+            else version_manager.latest_minor_version(version)
+        )
 
-    def _install(self, engines: Engines, version: str) -> str:
-        return engines.of(version).version
+    def _install(self, version_manager: VersionManager, version: str) -> str:
+        return version_manager.get_or_install(version).version
 
-    def present(self, engines: Engines, version: str) -> str:
-        now = engines.of_or_default(version).version
-        return now if self.major(now) == self.major(version) else version
+    def effective_version(self, version_manager: VersionManager, version: str) -> str:
+        installed = version_manager.get_or_default(version).version
+        return installed if self.major_version(installed) == self.major_version(version) else version
 
-    def catalogue(self, engines: Engines, version: str) -> Catalogue:
-        return engines.of_or_default(version).catalogue
+    def parameter_catalogue(self, version_manager: VersionManager, version: str) -> ParameterCatalogue:
+        return version_manager.get_or_default(version).catalogue
 
-    def describe(self, version: str) -> str:
+    def version_description(self, version: str) -> str:
         return f"Aurora PostgreSQL (compatible with PostgreSQL {version})"
 
-    def capacity(self, version: str) -> dict[str, Any]:
-        number, minor = int(self.major(version)), int(f"{version}.0".split(".")[1])
+    def capacity_limits(self, version: str) -> dict[str, Any]:
+        major_number, minor = int(self.major_version(version)), int(f"{version}.0".split(".")[1])
 
-        def from_minor(table: Mapping[int, int]) -> bool:
-            return number > max(table) or minor >= table.get(number, minor + 1)
+        def is_at_least(first_minors: Mapping[int, int]) -> bool:
+            return major_number > max(first_minors) or minor >= first_minors.get(major_number, minor + 1)
 
         return {
-            "MinCapacity": 0.0 if from_minor(PAUSES_FROM) else 0.5,
-            "MaxCapacity": 384.0 if from_minor(TO_384_FROM) else 256.0 if from_minor(TO_256_FROM) else 128.0,
+            "MinCapacity": 0.0 if is_at_least(MIN_MINOR_FOR_AUTO_PAUSE) else 0.5,
+            "MaxCapacity": 384.0
+            if is_at_least(MIN_MINOR_FOR_384_ACUS)
+            else 256.0
+            if is_at_least(MIN_MINOR_FOR_256_ACUS)
+            else 128.0,
         }
 
-    def template(self, engines: Engines, version: str, folder: Path) -> PostgreSqlTemplate:
-        """Of the files' version, if that is another major one than the document's.
+    def volume_template(
+        self, version_manager: VersionManager, version: str, folder: Path
+    ) -> PostgreSqlTemplate:
+        """Return the template for `version`, or for the data directory's major version if that differs.
 
-        They differ while an upgrade has not been recorded yet and, for resources without a version in their
-        document, in a home that was made when another version was the default.
+        They differ while an upgrade hasn't been recorded yet. They also differ for resources without a version in
+        their document, if the home was created when another version was the default.
         """
-        made = volume_major_version(folder)
-        if made is not None and made != self.major(version):
-            version = engines.latest(made) or made
-        return engines.of_or_default(version).template
+        data_major = volume_major_version(folder)
+        if data_major is not None and data_major != self.major_version(version):
+            version = version_manager.latest_minor_version(data_major) or data_major
+        return version_manager.get_or_default(version).template
 
-    def log_files(self, log: Path) -> None:
-        """None: RDS has hourly files."""
+    def list_log_files(self, log: Path) -> None:
+        """Return None, because RDS splits PostgreSQL's log into hourly files."""
 
-    def exports(self, log: Path) -> Mapping[str, Path]:
+    def exportable_logs(self, log: Path) -> Mapping[str, Path]:
         return {"postgresql": log}
 
 
-class PostgreSql(AuroraPostgreSql):
-    """RDS for PostgreSQL: DB instances outside Aurora. The servers of DSQL clusters are the same."""
+class RdsPostgreSql(AuroraPostgreSql):
+    """RDS for PostgreSQL: DB instances outside Aurora. DSQL clusters use the same servers."""
 
     name = "postgres"
-    product = title = "PostgreSQL"
-    of_aurora = False
-    plane_kind = "aurora_lab.emulator.dataplane.rds_plane:RdsInstancePlane"
-    # Its release notes, `postgresql-release-calendar`.
-    lifecycles: ClassVar[Mapping[str, Lifecycle]] = {
+    display_name = description = "PostgreSQL"
+    is_aurora = False
+    data_plane_class = "aurora_lab.emulator.dataplane.rds_plane:RdsInstancePlane"
+    # From `postgresql-release-calendar` in its release notes.
+    support_dates: ClassVar[Mapping[str, SupportDates]] = {
         "14": ("2022-02-03", "2027-02-28", "2030-02-28"),
         "15": ("2023-02-27", "2028-02-29", "2031-02-28"),
         "16": ("2023-11-20", "2029-02-28", "2032-02-29"),
@@ -136,7 +148,7 @@ class PostgreSql(AuroraPostgreSql):
         "18": ("2025-11-14", "2031-02-28", "2034-02-28"),
     }
     log_types = ("postgresql", "upgrade", "iam-db-auth-error")
-    waits: ClassVar[Mapping[tuple[str, str], tuple[str, str]]] = {}
+    wait_event_names: ClassVar[Mapping[tuple[str, str], tuple[str, str]]] = {}
 
-    def describe(self, version: str) -> str:
+    def version_description(self, version: str) -> str:
         return f"PostgreSQL {version}"

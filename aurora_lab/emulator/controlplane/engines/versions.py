@@ -1,4 +1,4 @@
-"""The versions of PostgreSQL that a Region's servers run: the default one, and others side by side with it."""
+"""The PostgreSQL versions that a Region can run: the default one, and others that are installed on demand."""
 
 from __future__ import annotations
 
@@ -14,29 +14,29 @@ from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 from aurora_lab.emulator.runtime.base import Runtime, RuntimeUnavailableError
 from aurora_lab.emulator.runtime.versions import offered_versions
 
-RETRY_SECONDS = 60.0
-"""The time after which the lab tries again to get a version that was unavailable."""
+INSTALL_RETRY_SECONDS = 60.0
+"""How long to wait before trying again to install an unavailable version."""
 
 log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Catalogue:
-    """A version of an engine and, if it is PostgreSQL's, the parameters."""
+class ParameterCatalogue:
+    """An engine version and, for PostgreSQL, the definitions of its parameters."""
 
     engine_version: str
-    """As `17.10`."""
+    """The full version, such as `17.10`."""
     settings: list[dict[str, Any]]
-    """The rows of `pg_settings`; empty for MySQL, whose parameters are in a table of the lab's."""
+    """The rows of `pg_settings`. Empty for MySQL, whose parameters are described by a table in the lab."""
 
     @property
     def major(self) -> str:
-        """As `17`."""
+        """The major version, such as `17`."""
         return self.engine_version.split(".", maxsplit=1)[0]
 
 
-class Version:
-    """One version: the runtime for its servers, and the templates for their volumes."""
+class InstalledVersion:
+    """One installed PostgreSQL version: the runtime for its servers, and the template for their volumes."""
 
     def __init__(self, runtime: Runtime, template: PostgreSqlTemplate) -> None:
         self.runtime = runtime
@@ -44,62 +44,64 @@ class Version:
 
     @property
     def version(self) -> str:
-        """As `17.10`."""
+        """The full version, such as `17.10`."""
         return self.runtime.version()
 
     @cached_property
-    def catalogue(self) -> Catalogue:
-        """The version and its parameters. If there is no template yet, it is made now."""
-        return Catalogue(self.version, self.template.settings())
+    def catalogue(self) -> ParameterCatalogue:
+        """The parameter catalogue. The first access creates the template if it doesn't exist."""
+        return ParameterCatalogue(self.version, self.template.settings())
 
 
-class Engines:
-    """The versions that a lab has. Safe to share between threads."""
+class VersionManager:
+    """Finds and installs PostgreSQL versions. Thread-safe."""
 
     def __init__(self, runtime: Runtime, template: PostgreSqlTemplate) -> None:
-        """`runtime` and `template` are those of the version that new clusters get by default."""
-        self.default = Version(runtime, template)
-        self._others: dict[str, Version] = {}
-        self._not_before: dict[str, float] = {}
+        """`runtime` and `template` belong to the default version for new clusters."""
+        self.default = InstalledVersion(runtime, template)
+        self._installed: dict[str, InstalledVersion] = {}
+        self._retry_at: dict[str, float] = {}
         self._lock = threading.Lock()
 
-    def versions(self) -> Sequence[str]:
-        """The versions of PostgreSQL that clusters can have, the oldest first."""
+    def offered_versions(self) -> Sequence[str]:
+        """Return the PostgreSQL versions that clusters can have, oldest first."""
         return offered_versions(self.default.version)
 
-    def latest(self, major: str) -> str | None:
-        """PostgreSQL's version for a cluster that asks only for a major one; None if there is none."""
+    def latest_minor_version(self, major: str) -> str | None:
+        """Return the version for a cluster that requests only a major version, or None if none is offered."""
         if major == self.default.catalogue.major:
             return self.default.version
-        return next((each for each in reversed(self.versions()) if each.split(".")[0] == major), None)
+        return next(
+            (version for version in reversed(self.offered_versions()) if version.split(".")[0] == major), None
+        )
 
-    def of(self, version: str) -> Version:
-        """The engine that runs servers of a version: of the same one, or of a later minor version.
+    def get_or_install(self, version: str) -> InstalledVersion:
+        """Return the installation that runs `version`, which may be a later minor version.
 
-        If it is not on this machine, it is installed now. Raises RuntimeUnavailableError.
+        Install it if necessary. Raise RuntimeUnavailableError if that fails.
         """
         if version == self.default.version:
             return self.default
-        if (found := self._others.get(version)) is not None:
-            return found  # Without the lock: another thread may hold it while it installs a version.
+        if (installed := self._installed.get(version)) is not None:
+            return installed  # Skip the lock, which another thread may hold while it installs a version.
         with self._lock:
-            if version not in self._others:
+            if version not in self._installed:
                 runtime = self.default.runtime.for_version(version)
-                self._others[version] = Version(
+                self._installed[version] = InstalledVersion(
                     runtime, PostgreSqlTemplate(runtime, self.default.template.folder)
                 )
-            return self._others[version]
+            return self._installed[version]
 
-    def of_or_default(self, version: str) -> Version:
-        """Like `of`; if that fails, the default engine, whose servers then say what is missing.
+    def get_or_default(self, version: str) -> InstalledVersion:
+        """Like `get_or_install`, but fall back to the default version, whose servers then report what is missing.
 
-        The version is tried again after a while, not each time: without a network, that takes seconds.
+        A failed installation is retried only after a delay, because each attempt takes seconds without a network.
         """
-        if monotonic() < self._not_before.get(version, 0.0):
+        if monotonic() < self._retry_at.get(version, 0.0):
             return self.default
         try:
-            return self.of(version)
+            return self.get_or_install(version)
         except RuntimeUnavailableError as error:
             log.warning("PostgreSQL %s cannot be run now: %s", version, error)
-            self._not_before[version] = monotonic() + RETRY_SECONDS
+            self._retry_at[version] = monotonic() + INSTALL_RETRY_SECONDS
             return self.default

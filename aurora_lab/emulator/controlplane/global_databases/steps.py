@@ -1,23 +1,24 @@
-"""The steps of a worker for a cluster in a global database, which come before all others.
+"""Reconcile steps for a cluster in a global database. They take priority over all other steps.
 
-The global database's document says which cluster should be the primary, each cluster's own what it is now. If
-they differ, its worker changes the cluster. Each step can be repeated, so a killed region continues.
+The global database's document says which cluster should be the primary, and each cluster's document has its current
+role. If the two differ, the cluster's controller changes the role. Each step is idempotent, so a region that is
+killed resumes the change.
 
-    a cluster is   the global database says        what is done
-    secondary      not a member (removed)          its storage becomes a volume; it is independent (FACTS 9.9)
-    secondary      it is the target, and may open  the same; then it is the primary
-    secondary      another one is the primary      its storage follows that; instances read from the storage
-    primary        a switchover to another one     near the end, stop, and check that it has all (FACTS 9.6)
-    primary        another one is the primary      discard the data and follow; after a failover, first keep a
+    current role   desired state                   step
+    secondary      removed                         promote its storage server to an independent volume (FACTS 9.9)
+    secondary      target, in phase `opening`      the same, then make it the primary
+    secondary      another cluster is primary      its storage server replicates from that, and feeds its instances
+    primary        switchover to another cluster   stop writes, and verify that the target has all WAL (FACTS 9.6)
+    primary        another cluster is primary      discard the data and replicate; after a failover, first take a
                                                    snapshot of the volume (FACTS 9.10)
 
-A change has these phases; a failover with data loss begins with the second (FACTS 9.7):
+A switchover has three phases. A failover with data loss starts at the second (FACTS 9.7).
 
-    waiting     the old primary still accepts writes, until the target has nearly all log
-    opening     no cluster accepts writes; the target opens
-    following   the target is the primary; a switchover is over once the old one follows it
+    waiting     the old primary accepts writes until the target has nearly all WAL
+    opening     no cluster accepts writes, and the target is promoted
+    following   the target is the primary; a switchover ends once the old primary replicates from it
 
-While a Region is down, nothing is done in it.
+No steps run in a Region that is down.
 """
 
 from __future__ import annotations
@@ -26,29 +27,33 @@ import logging
 from datetime import UTC, datetime
 
 from aurora_lab.emulator.controlplane.clusters import steps as lifecycle
-from aurora_lab.emulator.controlplane.clusters.documents import forget_backup, new_folder, new_snapshot
-from aurora_lab.emulator.controlplane.clusters.failover import best_target
-from aurora_lab.emulator.controlplane.clusters.snapshots import SnapshotKeeper
-from aurora_lab.emulator.controlplane.clusters.steps import of_instances
-from aurora_lab.emulator.controlplane.clusters.worker import ClusterWorker, worker_of
-from aurora_lab.emulator.controlplane.controllers.worker import end_step
+from aurora_lab.emulator.controlplane.clusters.backups import delete_backup_documents
+from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, get_cluster_controller
+from aurora_lab.emulator.controlplane.clusters.failover import choose_failover_target
+from aurora_lab.emulator.controlplane.clusters.snapshot_controller import ClusterSnapshotController
+from aurora_lab.emulator.controlplane.clusters.snapshot_documents import (
+    build_snapshot_document,
+    new_snapshot_folder_name,
+)
+from aurora_lab.emulator.controlplane.clusters.steps import reconcile_instances
+from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
+from aurora_lab.emulator.controlplane.global_databases.lag_monitor import get_lag_monitor
 from aurora_lab.emulator.controlplane.global_databases.links import (
-    change_global,
-    global_lag,
-    links_of,
-    status_of,
+    get_global_lag_ms,
+    get_replication_links,
+    modify_global_database,
 )
 from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, CLUSTER_SNAPSHOT, Cluster
-from aurora_lab.emulator.controlplane.state.events import notify
+from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.global_databases import (
     GlobalDatabase,
-    global_of,
+    allocate_storage_server,
+    find_global_database,
+    global_membership,
     member_clusters,
-    membership,
-    new_storage,
-    storage_server_of,
+    secondary_storage_server,
 )
-from aurora_lab.emulator.controlplane.state.region_state import is_down
+from aurora_lab.emulator.controlplane.state.outages import is_region_down
 from aurora_lab.emulator.dataplane.global_plane import GlobalPlane
 from aurora_lab.emulator.dataplane.types import ClusterError, InstanceSpec
 from aurora_lab.emulator.runtime.base import ToolError
@@ -56,306 +61,328 @@ from aurora_lab.emulator.runtime.timeouts import wait_until
 
 log = logging.getLogger(__name__)
 
-NEAR_BYTES = 1 << 20
-"""The bytes that a switchover's target may lack when the primary stops writing; they take a moment."""
-WAIT_SECONDS = 60.0
-"""How long a switchover waits for its target before it is canceled."""
-ARRIVE_SECONDS = 10.0
-"""How long the last log may take to arrive, in addition to the lag."""
-KEPT_PREFIX = "rds:unplanned-global-failover-"
-"""The prefix of the snapshot that is made of an old primary's volume."""
+MAX_SWITCHOVER_LAG_BYTES = 1 << 20
+"""How much WAL the target may lack when the primary stops accepting writes. That much transfers quickly."""
+CATCH_UP_TIMEOUT_LAB_SECONDS = 60.0
+"""How long a switchover waits for its target to catch up before it is canceled."""
+FINAL_WAL_TIMEOUT_SECONDS = 10.0
+"""How long the last WAL may take to reach the target, in addition to the lag."""
+FAILOVER_SNAPSHOT_PREFIX = "rds:unplanned-global-failover-"
+"""The name prefix of the snapshot that preserves the old primary's volume after a failover."""
 
 
-def next_step(worker: ClusterWorker, cluster: Cluster) -> bool:
-    """Do the first step that a global database requires, or else a normal step of a cluster's worker."""
-    found = _global_step(worker, cluster)
-    return lifecycle.next_step(worker, cluster) if found is None else found
+def reconcile_global_or_local(controller: ClusterController, cluster: Cluster) -> bool:
+    """Run the first step that the cluster's global database requires, or else an ordinary step of the cluster."""
+    result = _run_global_step(controller, cluster)
+    return lifecycle.reconcile_cluster(controller, cluster) if result is None else result
 
 
-def _global_step(worker: ClusterWorker, cluster: Cluster) -> bool | None:
-    """The result of a step for a global database; None if the cluster needs only its normal steps."""
-    region = worker.region
-    if membership(cluster) is None:
+def _run_global_step(controller: ClusterController, cluster: Cluster) -> bool | None:
+    """Run a step for the global database and return its result, or None if the ordinary steps should run."""
+    region = controller.region
+    if global_membership(cluster) is None:
         return None
-    if is_down(region):
+    if is_region_down(region):
         return False
-    found = global_of(region, cluster)
-    if storage_server_of(cluster) is not None:
-        return _as_secondary(worker, cluster, found)
-    if found is None:
-        return _as_none(worker, cluster)
-    return _as_primary(worker, cluster, found)
+    global_database = find_global_database(region, cluster)
+    if secondary_storage_server(cluster) is not None:
+        return _reconcile_secondary(controller, cluster, global_database)
+    if global_database is None:
+        return _finish_removal(controller, cluster)
+    return _reconcile_primary(controller, cluster, global_database)
 
 
-def plane_of(worker: ClusterWorker) -> GlobalPlane:
-    assert isinstance(worker.plane, GlobalPlane)
-    return worker.plane
+def get_global_plane(controller: ClusterController) -> GlobalPlane:
+    assert isinstance(controller.plane, GlobalPlane)
+    return controller.plane
 
 
-def storage_spec(cluster: Cluster) -> InstanceSpec:
-    """The data plane's description of a secondary cluster's storage."""
-    storage = storage_server_of(cluster)
-    assert storage is not None, "a secondary cluster has a storage"
+def storage_server_spec(cluster: Cluster) -> InstanceSpec:
+    """Build the description from which the data plane starts a secondary cluster's storage server."""
+    storage = secondary_storage_server(cluster)
+    assert storage is not None, "a secondary cluster has a storage server"
     return InstanceSpec(storage["resource"], storage["resource"], storage["port"])
 
 
-def _as_none(worker: ClusterWorker, cluster: Cluster) -> bool | None:
-    """Finish a cluster's removal once its writer, if it has one, runs on the cluster's own volume."""
-    writer = worker.writer(cluster)
+def _finish_removal(controller: ClusterController, cluster: Cluster) -> bool | None:
+    """Finish removing a cluster from its global database, once its writer (if any) runs on the cluster's volume."""
+    writer = controller.writer(cluster)
     if writer is not None and writer["DBInstanceStatus"] != "available" and cluster["Status"] == "promoting":
         return None
 
-    plane_of(worker).set_commits_blocked(False)
-    plane_of(worker).publish_global_status({})
+    get_global_plane(controller).set_commits_blocked(False)
+    get_global_plane(controller).publish_global_status({})
 
-    def alone(item: Cluster) -> None:
+    def mark_standalone(item: Cluster) -> None:
         item["_lab"].pop("global", None)
-        end_step(item)
+        complete_transition(item)
 
-    worker.change_cluster(alone)
+    controller.update_cluster(mark_standalone)
     return True
 
 
-# A secondary cluster.
-
-
-def _as_secondary(worker: ClusterWorker, cluster: Cluster, found: GlobalDatabase | None) -> bool | None:
-    me, change = cluster["DbClusterResourceId"], found["_lab"]["change"] if found else None
-    if found is None:
-        _open(worker, cluster)
+def _reconcile_secondary(
+    controller: ClusterController, cluster: Cluster, global_database: GlobalDatabase | None
+) -> bool | None:
+    cluster_id, change = (
+        cluster["DbClusterResourceId"],
+        global_database["_lab"]["change"] if global_database else None,
+    )
+    if global_database is None:
+        _promote_secondary(controller, cluster)
         return True
-    if change is not None and change["target"] == me:
+    if change is not None and change["target"] == cluster_id:
         if change["phase"] == "waiting":
-            return of_instances(worker, cluster)
-        _open(worker, cluster)
+            return reconcile_instances(controller, cluster)
+        _promote_secondary(controller, cluster)
         return True
     if cluster["Status"] == "deleting":
         return None
-    return _follow(worker, cluster, found) or of_instances(worker, cluster)
+    return _replicate_from_primary(controller, cluster, global_database) or reconcile_instances(
+        controller, cluster
+    )
 
 
-def _follow(worker: ClusterWorker, cluster: Cluster, found: GlobalDatabase) -> bool:
-    """Make the storage follow the primary; False if it does."""
-    region, plane, spec = worker.region, plane_of(worker), storage_spec(cluster)
+def _replicate_from_primary(
+    controller: ClusterController, cluster: Cluster, global_database: GlobalDatabase
+) -> bool:
+    """Make the storage server replicate from the primary. Return False if it already does, or can't yet."""
+    region, plane, spec = controller.region, get_global_plane(controller), storage_server_spec(cluster)
     running = plane.is_running(spec.resource_id)
-    if running and spec.resource_id in worker.started:
+    if running and spec.resource_id in controller.started_servers:
         if not plane.needs_storage_rebuild(spec.resource_id):
-            if found["_lab"]["change"] is None and cluster["Status"] in ("promoting", "modifying"):
-                # A requested change was not carried out, or the API alone did it.
-                worker.change_cluster(end_step)
+            if global_database["_lab"]["change"] is None and cluster["Status"] in ("promoting", "modifying"):
+                # The requested change was abandoned, or the API completed it without the controller.
+                controller.update_cluster(complete_transition)
             return False
-        worker.tell("The storage of the cluster is too far behind, and is made anew.")
+        controller.emit_event("The cluster's storage is too far behind the primary, and is being rebuilt.")
         plane.remove_storage_server(spec.resource_id)
-    there, primary = member_clusters(region, found)[0]
-    if primary["DbClusterResourceId"] != found["_lab"]["primary"] or is_down(there):
+    primary_region, primary = member_clusters(region, global_database)[0]
+    if primary["DbClusterResourceId"] != global_database["_lab"]["primary"] or is_region_down(primary_region):
         return False
-    link = links_of(region).to(region, cluster)
-    source = plane_of(worker_of(there, primary))
+    link = get_replication_links(region).ensure_link(region, cluster)
+    source = get_global_plane(get_cluster_controller(primary_region, primary))
     if source.writer_address() is None:
         return False
     plane.replicate_from_primary(spec, source.as_replication_source(link))
-    worker.watch(spec.resource_id)
-    # Instances that read from the previous storage are switched to this one.
-    for instance in worker.instances(cluster):
-        worker.started.discard(instance["DbiResourceId"])
+    controller.watch_server(spec.resource_id)
+    # Have the instances repointed from the previous storage server to this one.
+    for instance in controller.instances(cluster):
+        controller.started_servers.discard(instance["DbiResourceId"])
     created = cluster["Status"] == "creating"
-    worker.change_cluster(end_step)
+    controller.update_cluster(complete_transition)
     if created:
-        notify(region, "RDS-EVENT-0170", cluster["DBClusterIdentifier"])
-    _finish_change(worker, cluster, found)
+        emit_rds_event(region, "RDS-EVENT-0170", cluster["DBClusterIdentifier"])
+    _finish_change(controller, cluster, global_database)
     return True
 
 
-def _open(worker: ClusterWorker, cluster: Cluster) -> None:
-    """Turn the storage into the cluster's volume, and restart the instances on it, one as the writer."""
-    region, storage = worker.region, storage_spec(cluster)
-    worker.background.wait()
-    # Chosen now: once the volume is open, there is nothing to compare the readers with.
-    target = best_target(worker, cluster) or next(iter(worker.instances(cluster)), None)
-    links_of(region).forget(storage.resource_id)
-    plane_of(worker).promote_storage(storage)
-    worker.started.discard(storage.resource_id)
+def _promote_secondary(controller: ClusterController, cluster: Cluster) -> None:
+    """Turn the storage server into the cluster's volume, and restart the instances, one of them as the writer."""
+    region, storage = controller.region, storage_server_spec(cluster)
+    controller.background.wait_for_all()
+    # Choose now: once the volume is open, there is nothing to compare the readers with.
+    target = choose_failover_target(controller, cluster) or next(iter(controller.instances(cluster)), None)
+    get_replication_links(region).close_link(storage.resource_id)
+    get_global_plane(controller).promote_storage(storage)
+    controller.started_servers.discard(storage.resource_id)
 
-    def opened(item: Cluster) -> None:
+    def mark_promoted(item: Cluster) -> None:
         item["_lab"]["writer"] = target["DBInstanceIdentifier"] if target else None
         item["_lab"]["epoch"] += 1
         item["_lab"]["global"]["storage"] = None
 
     with region.store.transaction():
-        _restart_all(worker, cluster)
-        worker.change_cluster(opened)
+        _mark_instances_for_restart(controller, cluster)
+        controller.update_cluster(mark_promoted)
 
 
-def _restart_all(worker: ClusterWorker, cluster: Cluster) -> None:
-    for instance in worker.instances(cluster):
-        worker.set_serving(instance["DbiResourceId"], False)
-        worker.started.discard(instance["DbiResourceId"])
+def _mark_instances_for_restart(controller: ClusterController, cluster: Cluster) -> None:
+    for instance in controller.instances(cluster):
+        controller.set_serving(instance["DbiResourceId"], False)
+        controller.started_servers.discard(instance["DbiResourceId"])
         if instance["DBInstanceStatus"] == "available":
-            worker.change_instance(instance, DBInstanceStatus="rebooting")
+            controller.update_instance(instance, DBInstanceStatus="rebooting")
 
 
-# The primary.
-
-
-def _as_primary(worker: ClusterWorker, cluster: Cluster, found: GlobalDatabase) -> bool | None:
-    me = cluster["DbClusterResourceId"]
-    change, primary = found["_lab"]["change"], found["_lab"]["primary"]
-    if change is not None and change["target"] == me:
-        return _take_over(worker, cluster, found)
-    if primary != me:
-        _step_down(worker, cluster, lost=change is None or change["loss"])
+def _reconcile_primary(
+    controller: ClusterController, cluster: Cluster, global_database: GlobalDatabase
+) -> bool | None:
+    cluster_id = cluster["DbClusterResourceId"]
+    change, primary = global_database["_lab"]["change"], global_database["_lab"]["primary"]
+    if change is not None and change["target"] == cluster_id:
+        return _become_primary(controller, cluster, global_database)
+    if primary != cluster_id:
+        _demote_primary(controller, cluster, data_lost=change is None or change["loss"])
         return True
     if change is None:
-        status_of(worker.region, found).look(worker, found)
+        get_lag_monitor(controller.region, global_database).measure_if_due(controller, global_database)
         return None
     if change["phase"] == "waiting":
-        return _hand_over(worker, cluster, found)
+        return _drain_primary(controller, cluster, global_database)
     # No cluster accepts writes until the target does.
-    writer = worker.writer(cluster)
-    if change["loss"] and writer is not None and worker.plane.is_running(writer["DbiResourceId"]):
-        worker.set_serving(writer["DbiResourceId"], False)
-        worker.started.discard(writer["DbiResourceId"])
-        worker.plane.kill(writer["DbiResourceId"])
+    writer = controller.writer(cluster)
+    if change["loss"] and writer is not None and controller.plane.is_running(writer["DbiResourceId"]):
+        controller.set_serving(writer["DbiResourceId"], False)
+        controller.started_servers.discard(writer["DbiResourceId"])
+        controller.plane.kill(writer["DbiResourceId"])
     return False
 
 
-def _take_over(worker: ClusterWorker, cluster: Cluster, found: GlobalDatabase) -> bool | None:
-    """Once the writer of the target, which has opened the volume, runs, make it the primary."""
-    region, change = worker.region, found["_lab"]["change"]
+def _become_primary(
+    controller: ClusterController, cluster: Cluster, global_database: GlobalDatabase
+) -> bool | None:
+    """Record the promoted target as the primary, once its writer is available."""
+    region, change = controller.region, global_database["_lab"]["change"]
     identifier = cluster["DBClusterIdentifier"]
     if change["phase"] == "following":
         return None
-    writer = worker.writer(cluster)
+    writer = controller.writer(cluster)
     if writer is None or writer["DBInstanceStatus"] != "available":
         return None
 
-    def follow(item: GlobalDatabase) -> None:
+    def set_primary(item: GlobalDatabase) -> None:
         item["_lab"]["primary"] = cluster["DbClusterResourceId"]
         if change["loss"]:
-            _settled(item)
+            _clear_change(item)
         else:
             item["_lab"]["change"]["phase"] = "following"
 
-    worker.change_cluster(end_step)
-    change_global(region, found, follow)
+    controller.update_cluster(complete_transition)
+    modify_global_database(region, global_database, set_primary)
     event = "RDS-EVENT-0238" if change["loss"] else "RDS-EVENT-0184"
-    notify(region, event, identifier, name=identifier, region=region.name)
-    notify(region, "RDS-EVENT-0397", identifier)
+    emit_rds_event(region, event, identifier, name=identifier, region=region.name)
+    emit_rds_event(region, "RDS-EVENT-0397", identifier)
     return True
 
 
-def _hand_over(worker: ClusterWorker, cluster: Cluster, found: GlobalDatabase) -> bool:
-    """Stop writes once the target has nearly all log; it opens when it has the rest, so nothing is lost."""
-    region, change = worker.region, found["_lab"]["change"]
-    pairs = member_clusters(region, found)
-    target = next((pair for pair in pairs if pair[1]["DbClusterResourceId"] == change["target"]), None)
-    writer = worker.writer(cluster)
-    if target is None or writer is None or storage_server_of(target[1]) is None:
-        return _cancel(worker, cluster, found)
-    there, theirs = target
-    plane, storage = plane_of(worker_of(there, theirs)), storage_spec(theirs).resource_id
-    resource, lag = writer["DbiResourceId"], global_lag(region.regions.first) / 1000
+def _drain_primary(controller: ClusterController, cluster: Cluster, global_database: GlobalDatabase) -> bool:
+    """Stop writes once the target has nearly all WAL, and allow its promotion when it has the rest."""
+    region, change = controller.region, global_database["_lab"]["change"]
+    members = member_clusters(region, global_database)
+    target = next((pair for pair in members if pair[1]["DbClusterResourceId"] == change["target"]), None)
+    writer = controller.writer(cluster)
+    if target is None or writer is None or secondary_storage_server(target[1]) is None:
+        return _cancel_switchover(controller, cluster, global_database)
+    target_region, target_cluster = target
+    plane, storage_id = (
+        get_global_plane(get_cluster_controller(target_region, target_cluster)),
+        storage_server_spec(target_cluster).resource_id,
+    )
+    resource_id, lag = writer["DbiResourceId"], get_global_lag_ms(region.regions.first) / 1000
 
-    def near() -> bool:
+    def is_nearly_caught_up() -> bool:
         try:
-            position, streams = plane.wal_receiver_status(storage)
-            return streams and worker.plane.measure(resource, brief=True).lsn - position < NEAR_BYTES
+            received_lsn, streaming = plane.wal_receiver_status(storage_id)
+            return (
+                streaming
+                and controller.plane.measure(resource_id, brief=True).lsn - received_lsn
+                < MAX_SWITCHOVER_LAG_BYTES
+            )
         except ClusterError:
             return False
 
-    if not wait_until(near, WAIT_SECONDS / region.clock.scale + lag, 0.05):
-        return _cancel(worker, cluster, found)
-    worker.background.wait()
-    worker.set_serving(resource, False)
-    worker.started.discard(resource)
+    if not wait_until(is_nearly_caught_up, CATCH_UP_TIMEOUT_LAB_SECONDS / region.clock.scale + lag, 0.05):
+        return _cancel_switchover(controller, cluster, global_database)
+    controller.background.wait_for_all()
+    controller.set_serving(resource_id, False)
+    controller.started_servers.discard(resource_id)
     try:
-        end = plane_of(worker).stop_writer(resource, ARRIVE_SECONDS + 2 * lag)
-        complete = wait_until(lambda: plane.wal_receiver_status(storage)[0] > end, ARRIVE_SECONDS + lag, 0.02)
+        final_lsn = get_global_plane(controller).stop_writer(resource_id, FINAL_WAL_TIMEOUT_SECONDS + 2 * lag)
+        complete = wait_until(
+            lambda: plane.wal_receiver_status(storage_id)[0] > final_lsn,
+            FINAL_WAL_TIMEOUT_SECONDS + lag,
+            0.02,
+        )
     except (ClusterError, ToolError):
-        log.exception("the switchover to %s does not go on", there.name)
+        log.exception("the switchover to %s failed", target_region.name)
         complete = False
     if not complete:
-        return _cancel(worker, cluster, found)
+        return _cancel_switchover(controller, cluster, global_database)
     identifier = cluster["DBClusterIdentifier"]
-    notify(region, "RDS-EVENT-0182", identifier, name=identifier, region=region.name)
-    change_global(region, found, lambda item: item["_lab"]["change"].update({"phase": "opening"}))
+    emit_rds_event(region, "RDS-EVENT-0182", identifier, name=identifier, region=region.name)
+    modify_global_database(
+        region, global_database, lambda item: item["_lab"]["change"].update({"phase": "opening"})
+    )
     return True
 
 
-def _cancel(worker: ClusterWorker, cluster: Cluster, found: GlobalDatabase) -> bool:
-    """The target can't get all log: the old primary stays."""
-    region = worker.region
-    to = found["_lab"]["change"]
-    for there, each in member_clusters(region, found):
-        if each["DbClusterResourceId"] in (to["target"], to["old"]):
-            there.update(CLUSTER, each["DBClusterIdentifier"], end_step)
-    name, where = to["name"], to["region"]
-    notify(region, "RDS-EVENT-0186", cluster["DBClusterIdentifier"], name=name, region=where)
-    change_global(region, found, _settled)
+def _cancel_switchover(
+    controller: ClusterController, cluster: Cluster, global_database: GlobalDatabase
+) -> bool:
+    """Cancel a switchover whose target can't get all WAL. The old primary keeps its role."""
+    region = controller.region
+    change = global_database["_lab"]["change"]
+    for member_region, member in member_clusters(region, global_database):
+        if member["DbClusterResourceId"] in (change["target"], change["old"]):
+            member_region.update_document(CLUSTER, member["DBClusterIdentifier"], complete_transition)
+    name, region_name = change["name"], change["region"]
+    emit_rds_event(region, "RDS-EVENT-0186", cluster["DBClusterIdentifier"], name=name, region=region_name)
+    modify_global_database(region, global_database, _clear_change)
     return True
 
 
-def _settled(item: GlobalDatabase) -> None:
-    """No change is under way."""
+def _clear_change(item: GlobalDatabase) -> None:
+    """Record that no switchover or failover is in progress."""
     item["_lab"]["change"], item["Status"] = None, "available"
 
 
-def _step_down(worker: ClusterWorker, cluster: Cluster, lost: bool) -> None:
-    """Another cluster is the primary: discard this one's data, and follow."""
-    region, plane = worker.region, plane_of(worker)
-    for instance in worker.instances(cluster):
-        worker.set_serving(instance["DbiResourceId"], False)
+def _demote_primary(controller: ClusterController, cluster: Cluster, data_lost: bool) -> None:
+    """Discard a former primary's data, and make it a secondary of the new primary."""
+    region, plane = controller.region, get_global_plane(controller)
+    for instance in controller.instances(cluster):
+        controller.set_serving(instance["DbiResourceId"], False)
         plane.kill(instance["DbiResourceId"])
-    if lost and not _kept(worker, cluster):
+    if data_lost and not _ensure_failover_snapshot(controller, cluster):
         return
-    worker.background.wait()
+    controller.background.wait_for_all()
     plane.delete()
-    storage = new_storage(region)
+    storage = allocate_storage_server(region)
 
-    def follows(item: Cluster) -> None:
+    def mark_secondary(item: Cluster) -> None:
         item["_lab"]["writer"] = None
         item["_lab"]["global"]["storage"] = storage
         if item["Status"] == "available":
             item["Status"] = "modifying"
 
     with region.store.transaction():
-        # The cluster's backup is gone with the volume, and so are its automated snapshots.
-        forget_backup(region, cluster["DbClusterResourceId"])
-        _restart_all(worker, cluster)
-        worker.change_cluster(follows)
+        # The backup was deleted with the volume, and the automated snapshots with it.
+        delete_backup_documents(region, cluster["DbClusterResourceId"])
+        _mark_instances_for_restart(controller, cluster)
+        controller.update_cluster(mark_secondary)
 
 
-def _kept(worker: ClusterWorker, cluster: Cluster) -> bool:
-    """Whether there is a snapshot of the old volume, with the data lost by the failover; else start one."""
-    region, store = worker.region, worker.region.store
+def _ensure_failover_snapshot(controller: ClusterController, cluster: Cluster) -> bool:
+    """Start a snapshot of the old volume, which has the data lost in the failover. Return whether it has finished."""
+    region, store = controller.region, controller.region.store
     name = cluster["_lab"].get("kept")
     snapshot = store.get(CLUSTER_SNAPSHOT, name or "")
     if snapshot is None and name is None:
-        name = f"{KEPT_PREFIX}{cluster['DBClusterIdentifier']}-{datetime.now(UTC):%Y-%m-%d-%H-%M-%S}"
-        snapshot = new_snapshot(region, name, cluster, "manual")
-        snapshot["_lab"]["folder"] = new_folder()
+        name = f"{FAILOVER_SNAPSHOT_PREFIX}{cluster['DBClusterIdentifier']}-{datetime.now(UTC):%Y-%m-%d-%H-%M-%S}"
+        snapshot = build_snapshot_document(region, name, cluster, "manual")
+        snapshot["_lab"]["folder"] = new_snapshot_folder_name()
         with store.transaction():
             store.put(CLUSTER_SNAPSHOT, name, snapshot)
-            worker.change_cluster(lambda item: item["_lab"].update({"kept": name}))
+            controller.update_cluster(lambda item: item["_lab"].update({"kept": name}))
         identifier = cluster["DBClusterIdentifier"]
-        notify(region, "RDS-EVENT-0240", identifier, name=identifier, region=region.name)
-        region.part(SnapshotKeeper).wake()
+        emit_rds_event(region, "RDS-EVENT-0240", identifier, name=identifier, region=region.name)
+        region.component(ClusterSnapshotController).wake()
         return False
     return snapshot is None or snapshot["Status"] != "creating"
 
 
-def _finish_change(worker: ClusterWorker, cluster: Cluster, found: GlobalDatabase) -> None:
-    """Finish the change: as its last step, the old primary follows the new one."""
-    region, change = worker.region, found["_lab"]["change"]
+def _finish_change(controller: ClusterController, cluster: Cluster, global_database: GlobalDatabase) -> None:
+    """Finish a switchover or failover, now that the old primary replicates from the new one."""
+    region, change = controller.region, global_database["_lab"]["change"]
     identifier = cluster["DBClusterIdentifier"]
     if cluster["_lab"].get("kept"):
 
-        def forget(item: Cluster) -> None:
+        def clear_snapshot_name(item: Cluster) -> None:
             del item["_lab"]["kept"]
 
-        worker.change_cluster(forget)
-        notify(region, "RDS-EVENT-0241", identifier, name=identifier, region=region.name)
+        controller.update_cluster(clear_snapshot_name)
+        emit_rds_event(region, "RDS-EVENT-0241", identifier, name=identifier, region=region.name)
     if change is None or change["old"] != cluster["DbClusterResourceId"] or change["phase"] != "following":
         return
-    change_global(region, found, _settled)
-    notify(region, "RDS-EVENT-0185", identifier, name=change["name"], region=change["region"])
+    modify_global_database(region, global_database, _clear_change)
+    emit_rds_event(region, "RDS-EVENT-0185", identifier, name=change["name"], region=change["region"])

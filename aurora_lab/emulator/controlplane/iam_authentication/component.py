@@ -15,8 +15,8 @@ from datetime import UTC, datetime
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from aurora_lab.emulator.controlplane.controllers.worker import worker_of_instance
-from aurora_lab.emulator.controlplane.engines.known import engine_of
+from aurora_lab.emulator.controlplane.controllers.registry import instance_controller
+from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.iam_authentication.password_leases import PasswordLeases
 from aurora_lab.emulator.controlplane.iam_authentication.token_validation import (
     build_token_audience,
@@ -27,13 +27,13 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER,
     INSTANCE,
     Instance,
+    active_server_id,
     find_cluster,
     find_instance,
-    is_database,
-    server_of,
-    source_of,
+    is_rds_instance,
+    replica_source,
 )
-from aurora_lab.emulator.controlplane.state.part import Part
+from aurora_lab.emulator.controlplane.state.component import Component
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane import servers
 from aurora_lab.emulator.dataplane.connections import Address
@@ -66,7 +66,7 @@ SELECT EXISTS (
 """
 
 
-class IamAuthentication(Part):
+class IamAuthentication(Component):
     """Manages a Region's IAM listeners and token servers. Thread-safe."""
 
     def __init__(self, region: RegionState) -> None:
@@ -77,7 +77,7 @@ class IamAuthentication(Part):
         self._password_leases = PasswordLeases(region.store)
         self._closed = False
 
-    def detour(self, records: Mapping[str, Record]) -> Mapping[str, Record]:
+    def redirect_dns_records(self, records: Mapping[str, Record]) -> Mapping[str, Record]:
         """Return the records, with the instances that use IAM authentication repointed to their listeners."""
         instances = self.region.store.all(INSTANCE)
         self._close_stale_listeners({item["DbiResourceId"] for item in instances})
@@ -85,7 +85,7 @@ class IamAuthentication(Part):
         listeners = {
             (item["DBInstanceIdentifier"], item["_lab"]["port"]): self._ensure_listener(item)
             for item in instances
-            if self._is_enabled(item) and not engine_of(item).greets
+            if self._is_enabled(item) and not get_engine(item).server_speaks_first
         }
         if not listeners:
             return records
@@ -122,7 +122,7 @@ class IamAuthentication(Part):
             for resource_id in set(self._token_servers) - set(clusters):
                 self._token_servers.pop(resource_id).close()
             for resource_id, item in clusters.items():
-                is_needed = item["IAMDatabaseAuthenticationEnabled"] and engine_of(item).greets
+                is_needed = item["IAMDatabaseAuthenticationEnabled"] and get_engine(item).server_speaks_first
                 if is_needed and resource_id not in self._token_servers and not self._closed:
                     from aurora_lab.emulator.controlplane.iam_authentication.mysql_token_server import (
                         TokenValidationServer,  # noqa: PLC0415 - rarely needed
@@ -148,7 +148,7 @@ class IamAuthentication(Part):
             listener.close()
 
     def _is_enabled(self, instance: Instance) -> bool:
-        if is_database(instance):
+        if is_rds_instance(instance):
             return bool(instance["IAMDatabaseAuthenticationEnabled"])
         cluster = self.region.store.get(CLUSTER, instance["DBClusterIdentifier"])
         return cluster is not None and bool(cluster["IAMDatabaseAuthenticationEnabled"])
@@ -201,7 +201,7 @@ class IamAuthentication(Part):
         }
 
         def accepts_host(host: str) -> bool:
-            record = self.region.zone.find_record(host)
+            record = self.region.dns_zone.find_record(host)
             return record is not None and any(target.instance in instance_names for target in record.targets)
 
         return token_rejection_reason(token, user, build_token_audience(self.region, accepts_host))
@@ -209,12 +209,12 @@ class IamAuthentication(Part):
     def _log_refusal(self, resource_id: str, user: str, database: str, message: str) -> None:
         """Write the line that PostgreSQL would have logged if it had checked the token itself."""
         instance = self._require_instance(resource_id)
-        layout = worker_of_instance(self.region, instance).plane.layout
+        layout = instance_controller(self.region, instance).plane.layout
         timestamp = datetime.now(UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
         line = f"{timestamp}:127.0.0.1:{user}@{database}:[{os.getpid()}]:FATAL:  {message}\n"
         with (
             suppress(OSError),
-            layout.server_log(server_of(instance).lower()).open("a", encoding="utf-8") as file,
+            layout.server_log(active_server_id(instance).lower()).open("a", encoding="utf-8") as file,
         ):
             file.write(" ".join(line.splitlines()) + "\n")
 
@@ -265,8 +265,8 @@ class IamAuthentication(Part):
     def _find_writer(self, resource_id: str) -> Instance:
         """Return the instance on which roles can be changed. Raise RefusedError."""
         instance = self._require_instance(resource_id)
-        if is_database(instance):
-            while (source := source_of(instance)) is not None:
+        if is_rds_instance(instance):
+            while (source := replica_source(instance)) is not None:
                 upstream = self.region.store.get(INSTANCE, source)
                 if upstream is None:
                     break
@@ -282,7 +282,7 @@ class IamAuthentication(Part):
     def _replication_group_id(self, resource_id: str) -> str:
         """Return the id of the cluster or replication group, whose instances share their users."""
         instance = self._require_instance(resource_id)
-        if is_database(instance):
+        if is_rds_instance(instance):
             return str(instance["_lab"]["plane"])
         cluster = self.region.store.get(CLUSTER, instance["DBClusterIdentifier"])
         return str(cluster["DbClusterResourceId"]) if cluster is not None else resource_id
@@ -291,7 +291,7 @@ class IamAuthentication(Part):
         return self._connect_as_admin(self._find_writer(resource_id))
 
     def _connect_as_admin(self, instance: Instance) -> psycopg.Connection[Any]:
-        return worker_of_instance(self.region, instance).plane.connect(server_of(instance))
+        return instance_controller(self.region, instance).plane.connect(active_server_id(instance))
 
 
 @contextmanager

@@ -39,7 +39,7 @@ class TokenAudience:
 def build_token_audience(region: RegionState, accepts_host: Callable[[str], bool]) -> TokenAudience:
     expired_before = (region.store.get(REGION, EXPIRED_TOKENS_KEY) or {}).get("before", 0)
     return TokenAudience(
-        region.name, accepts_host, region.clock.real, datetime.fromtimestamp(expired_before, UTC)
+        region.name, accepts_host, region.clock.to_real_seconds, datetime.fromtimestamp(expired_before, UTC)
     )
 
 

@@ -1,1 +1,1 @@
-"""The lab's own interface: status at a glance, faults, the clock."""
+"""The lab API, which complements AWS's: status, fault injection and the lab clock."""

@@ -1,17 +1,17 @@
-"""Deliberate faults: what a learner does to a storage node, an AZ, an instance or a network, and undoes.
+"""Injects and undoes faults in storage nodes, AZs, instances, networks, Regions and DNS.
 
-    what            kill          pause, cut         destroy            undo
-    storage-node    stays down    hangs              loses its copy     catches up or is rebuilt
-    az              its storage nodes and instances, in every cluster   all of them come back
-    instance        once; the region brings it back  -                  lets a hanging one go on
-                    `vanish`: killed, and its clients' connections stay open without an answer until `clear_fault`
-    network         `cut` of a storage node, an AZ, an instance; of a Region: nothing passes to or from others
-    region          all its AZs, its API and its DSQL endpoints; data on the way to other Regions is lost
-    dns             of a cluster: with `pin_answers`, its names lead where they lead now, as for a client that
-                    ignores the TTL
+    kind            actions
+    storage-node    "kill": stays down. "pause", "cut": hangs. "destroy": loses its copy.
+                    "undo": catches up or is rebuilt
+    az              affects its storage nodes and instances in every cluster. "undo" restores them all
+    instance        "kill": dies once, and the region restarts it. "pause", "cut": hangs until "undo".
+                    "vanish": dies, and its clients' connections stay open without a response until "undo"
+    network         "cut" of a storage node, AZ or instance, or of all traffic between a Region and the others
+    region          takes down its AZs, API and DSQL endpoints. Data in transit to other Regions is lost
+    dns             "keep": a cluster's endpoints keep their current targets, as for a client that ignores the TTL
 
-A machine that hangs looks the same from outside as one that can't be reached: nothing comes in, nothing goes
-out, connections stay open. So `cut` suspends the processes, as `pause` does.
+From outside, a hung machine looks like an unreachable one: no data passes, and connections stay open. So "cut"
+suspends the processes, as "pause" does.
 
 While an AZ is down, the region starts nothing in it (FACTS 4.12).
 """
@@ -21,213 +21,221 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-from aurora_lab.emulator.controlplane.clusters.worker import worker_of
-from aurora_lab.emulator.controlplane.controllers.worker import Worker, worker_of_instance
-from aurora_lab.emulator.controlplane.dsql.clusters import DsqlClusters
-from aurora_lab.emulator.controlplane.engines.known import engine_of
-from aurora_lab.emulator.controlplane.global_databases.links import links_of
+from aurora_lab.emulator.controlplane.clusters.controller import get_cluster_controller
+from aurora_lab.emulator.controlplane.controllers.controller import Controller
+from aurora_lab.emulator.controlplane.controllers.registry import instance_controller
+from aurora_lab.emulator.controlplane.dsql.controller import DsqlComponent
+from aurora_lab.emulator.controlplane.engines.registry import get_engine
+from aurora_lab.emulator.controlplane.global_databases.links import get_replication_links
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER,
     INSTANCE,
     REGION,
     Cluster,
     Instance,
-    is_database,
-    server_of,
-    servers_of,
-    zone_of_server,
+    active_server_id,
+    instance_server_ports,
+    is_rds_instance,
+    server_zone,
 )
-from aurora_lab.emulator.controlplane.state.global_databases import storage_server_of
-from aurora_lab.emulator.controlplane.state.region_state import RegionState, nodes_of, outages, zone_of
+from aurora_lab.emulator.controlplane.state.global_databases import secondary_storage_server
+from aurora_lab.emulator.controlplane.state.outages import (
+    storage_node_zone,
+    storage_nodes_in_zone,
+    zone_outages,
+)
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.quorum_commit import FAULT_STATES, NODE_NAMES
 from aurora_lab.emulator.endpoints.names import cluster_endpoint, reader_endpoint
 
 if TYPE_CHECKING:
-    from aurora_lab.emulator.controlplane.clusters.worker import ClusterWorker
+    from aurora_lab.emulator.controlplane.clusters.controller import ClusterController
 
-KINDS = ("storage-node", "az", "instance", "network", "region", "dns")
+FAULT_KINDS = ("storage-node", "az", "instance", "network", "region", "dns")
 UNDO, KEEP, VANISH = "undo", "keep", "vanish"
 
 
 class FaultError(Exception):
-    """A fault that can't be caused; the message is for the person who requested it."""
+    """A fault can't be injected. The message is for the user who requested it."""
 
 
-def do_fault(region: RegionState, asked: dict[str, Any]) -> dict[str, Any]:
-    """Cause or undo a fault: `kind`, `name`, `action` (kill, pause, cut, destroy or undo), maybe `cluster`.
+def apply_fault(region: RegionState, params: dict[str, Any]) -> dict[str, Any]:
+    """Inject or undo a fault. Raises FaultError.
 
-    Raises FaultError.
+    `params` has "kind", "name", "action" (kill, pause, cut, destroy or undo), and optionally "cluster".
     """
-    kind, name = str(asked.get("kind", "")), str(asked.get("name", "")).lower()
-    action = str(asked.get("action", ""))
-    if kind not in KINDS:
-        raise FaultError(f"A fault is one of {', '.join(KINDS)}.")
+    kind, name = str(params.get("kind", "")), str(params.get("name", "")).lower()
+    action = str(params.get("action", ""))
+    if kind not in FAULT_KINDS:
+        raise FaultError(f"The kind of fault must be one of {', '.join(FAULT_KINDS)}.")
     if kind == "region" or (kind == "network" and region.regions.get(name) is not None):
-        _on_region(region, name, kind, action)
+        _apply_region_fault(region, name, kind, action)
         return {"kind": kind, "name": name, "action": action}
     if kind == "dns":
-        _on_names(region, _cluster(region, name), action)
+        _apply_dns_fault(region, _require_cluster(region, name), action)
         return {"kind": kind, "name": name, "action": action}
     if kind == "network":
-        kind = _kind_of(region, name)
+        kind = _network_target_kind(region, name)
         action = action if action == UNDO else "cut"
     if action not in (*FAULT_STATES, UNDO) and (kind, action) != ("instance", VANISH):
-        raise FaultError(f"What can be done is {', '.join(FAULT_STATES)} and {UNDO}.")
+        raise FaultError(f"The action must be one of {', '.join(FAULT_STATES)} and {UNDO}.")
     if kind == "storage-node":
-        cluster = _cluster(region, asked.get("cluster"))
-        _on_node(region, cluster, name, action)
+        cluster = _require_cluster(region, params.get("cluster"))
+        _apply_storage_node_fault(region, cluster, name, action)
     elif kind == "az":
-        name = _zone(region, name)
-        _on_zone(region, name, action)
+        name = _resolve_zone(region, name)
+        _apply_zone_fault(region, name, action)
     else:
-        _on_instance(region, _instance(region, name), action)
+        _apply_instance_fault(region, _require_instance(region, name), action)
     return {"kind": kind, "name": name, "action": action}
 
 
-def _on_region(region: RegionState, name: str, kind: str, action: str) -> None:
+def _apply_region_fault(region: RegionState, name: str, kind: str, action: str) -> None:
     """Take down a Region, cut it off, or bring it back."""
-    found = region.regions.get(name)
-    if found is None:
-        names = ", ".join(each.name for each in region.regions.all())
+    target = region.regions.get(name)
+    if target is None:
+        names = ", ".join(other_region.name for other_region in region.regions.all())
         raise FaultError(f"The lab has no Region {name!r}. It has: {names}.")
-    whole, store = kind == "region", region.regions.first.store
-    if whole and action not in ("kill", UNDO):
-        raise FaultError("A Region can be killed and brought back; to cut it off, take the fault `network`.")
-    key = "down" if whole else "cut-off"
-    names_now = set((store.get(REGION, key) or {}).get("regions", []))
-    after = names_now - {name} if action == UNDO else names_now | {name}
-    zones = [f"{name}{letter}" for letter in sorted({node[0] for node in NODE_NAMES})] if whole else []
+    is_outage, store = kind == "region", region.regions.first.store
+    if is_outage and action not in ("kill", UNDO):
+        raise FaultError("A Region can be killed and brought back. To cut it off, use the fault `network`.")
+    key = "down" if is_outage else "cut-off"
+    affected_before = set((store.get(REGION, key) or {}).get("regions", []))
+    affected_after = affected_before - {name} if action == UNDO else affected_before | {name}
+    zones = [f"{name}{letter}" for letter in sorted({node[0] for node in NODE_NAMES})] if is_outage else []
     if action == UNDO:
         for zone in zones:
-            _on_zone(found, zone, action)
-    # Marked as down first and as up last: meanwhile nothing is started there, and nothing arrives.
-    store.put(REGION, key, {"regions": sorted(after)})
-    links_of(region).adjust()
-    for each in region.regions.all():
-        each.part(DsqlClusters).silence()
+            _apply_zone_fault(target, zone, action)
+    # Mark the Region as down first and as up last, so that nothing starts or arrives there in between.
+    store.put(REGION, key, {"regions": sorted(affected_after)})
+    get_replication_links(region).apply_lag_and_faults()
+    for other_region in region.regions.all():
+        other_region.component(DsqlComponent).disconnect_unavailable_endpoints()
     if action != UNDO:
         for zone in zones:
-            _on_zone(found, zone, action)
-    if whole:
-        for cluster in found.store.all(CLUSTER):
-            if (storage := storage_server_of(cluster)) is not None and action != UNDO:
-                worker_of(found, cluster).plane.kill(storage["resource"])
-            found.wake(cluster["DBClusterIdentifier"])
+            _apply_zone_fault(target, zone, action)
+    if is_outage:
+        for cluster in target.store.all(CLUSTER):
+            if (storage := secondary_storage_server(cluster)) is not None and action != UNDO:
+                get_cluster_controller(target, cluster).plane.kill(storage["resource"])
+            target.wake_cluster(cluster["DBClusterIdentifier"])
 
 
-def _on_names(region: RegionState, cluster: Cluster, action: str) -> None:
+def _apply_dns_fault(region: RegionState, cluster: Cluster, action: str) -> None:
     if action not in (KEEP, UNDO):
-        raise FaultError(f"DNS can {KEEP} its old answers, and {UNDO} that.")
+        raise FaultError(f"The action of a DNS fault must be {KEEP} or {UNDO}.")
     label = (region.dns_id, region.name)
     identifier = cluster["DBClusterIdentifier"]
     names = [cluster_endpoint(identifier, *label), reader_endpoint(identifier, *label)]
     if action == KEEP:
-        region.front.resolver.pin_answers(names)
+        region.frontend.resolver.pin_answers(names)
     else:
-        region.front.resolver.unpin_answers(names)
+        region.frontend.resolver.unpin_answers(names)
 
 
-def _on_node(region: RegionState, cluster: Cluster, node: str, action: str) -> None:
+def _apply_storage_node_fault(region: RegionState, cluster: Cluster, node: str, action: str) -> None:
     if node not in NODE_NAMES:
         raise FaultError(f"There is no storage node {node!r}. There are: {', '.join(NODE_NAMES)}.")
-    engine = engine_of(cluster)
-    if reason := engine.lacks.get("storage nodes"):
-        raise FaultError(f"{cluster['DBClusterIdentifier']} is {engine.product}, which {reason}.")
-    worker = worker_of(region, cluster)
+    engine = get_engine(cluster)
+    if reason := engine.unsupported_locally.get("storage nodes"):
+        raise FaultError(f"{cluster['DBClusterIdentifier']} is {engine.display_name}, which {reason}.")
+    controller = get_cluster_controller(region, cluster)
     if action != UNDO:
-        worker.plane.nodes.inject_fault(node, action)
-        did = FAULT_STATES[action]
-    elif zone_of(region, node) in outages(region):
-        raise FaultError(f"Storage node {node} is in an AZ that is out: bring back {zone_of(region, node)}.")
+        controller.plane.nodes.inject_fault(node, action)
+        outcome = FAULT_STATES[action]
+    elif storage_node_zone(region, node) in zone_outages(region):
+        raise FaultError(
+            f"Storage node {node} is in an AZ that is out: bring back {storage_node_zone(region, node)}."
+        )
     else:
-        worker.plane.nodes.clear_fault(node)
-        did = "brought back"
-    worker.tell(f"Storage node {node} has been {did}.")
-    worker.look_after_volume()
+        controller.plane.nodes.clear_fault(node)
+        outcome = "brought back"
+    controller.emit_event(f"Storage node {node} has been {outcome}.")
+    controller.maintain_volume()
 
 
-def _on_zone(region: RegionState, zone: str, action: str) -> None:
+def _apply_zone_fault(region: RegionState, zone: str, action: str) -> None:
     if action == "destroy":
         raise FaultError("An AZ can be killed, paused or cut off; destroy its storage nodes one by one.")
-    zones = outages(region)
+    zones = zone_outages(region)
     if action == UNDO:
         zones.pop(zone, None)
     else:
         zones[zone] = action
-    # First, so that no worker starts anything there anymore.
+    # Record the outage first, so that no controller starts anything in the AZ.
     region.store.put(REGION, "outages", {"zones": zones})
     for cluster in region.store.all(CLUSTER):
-        worker = worker_of(region, cluster)
+        controller = get_cluster_controller(region, cluster)
         if cluster["Status"] != "deleting":
-            # The cluster may be deleted at this moment, with its volume.
+            # The cluster and its volume may be deleted concurrently.
             with suppress(FileNotFoundError):
-                _on_nodes(worker, nodes_of(zone), action)
-        for instance in worker.instances(cluster):
+                _apply_to_storage_nodes(controller, storage_nodes_in_zone(zone), action)
+        for instance in controller.instances(cluster):
             if instance["AvailabilityZone"] == zone:
-                _do(worker, server_of(instance), action)
-        worker.tell(
+                _apply_to_server(controller, active_server_id(instance), action)
+        controller.emit_event(
             f"AZ {zone} is back." if action == UNDO else f"AZ {zone} is out ({FAULT_STATES[action]})."
         )
-        worker.look_after_volume()
-        worker.wake()
+        controller.maintain_volume()
+        controller.wake()
     for instance in region.store.all(INSTANCE):
-        if is_database(instance):
-            _on_database(region, instance, zone, action)
+        if is_rds_instance(instance):
+            _apply_to_rds_instance(region, instance, zone, action)
 
 
-def _on_nodes(worker: ClusterWorker, nodes: list[str], action: str) -> None:
+def _apply_to_storage_nodes(controller: ClusterController, nodes: list[str], action: str) -> None:
     for node in nodes:
         if action == UNDO:
-            worker.plane.nodes.clear_fault(node)
+            controller.plane.nodes.clear_fault(node)
         else:
-            worker.plane.nodes.inject_fault(node, action)
+            controller.plane.nodes.inject_fault(node, action)
 
 
-def _on_database(region: RegionState, instance: Instance, zone: str, action: str) -> None:
-    """Apply a fault to an RDS instance's servers in an AZ: the one with its name, or the standby."""
-    worker = worker_of_instance(region, instance)
-    for server in servers_of(instance):
-        if zone_of_server(instance, server) == zone:
-            _do(worker, server, action)
-    worker.wake()
+def _apply_to_rds_instance(region: RegionState, instance: Instance, zone: str, action: str) -> None:
+    """Apply a fault to the servers that an RDS instance has in an AZ: the primary or the standby."""
+    controller = instance_controller(region, instance)
+    for server in instance_server_ports(instance):
+        if server_zone(instance, server) == zone:
+            _apply_to_server(controller, server, action)
+    controller.wake()
 
 
-def _on_instance(region: RegionState, instance: Instance, action: str) -> None:
+def _apply_instance_fault(region: RegionState, instance: Instance, action: str) -> None:
     if action == "destroy":
         raise FaultError(
-            "An instance can be killed, paused or cut off: its data is the volume's, and it has none to lose."
+            "An instance can be killed, paused or cut off, but not destroyed: its data is in the volume."
         )
-    worker = worker_of_instance(region, instance)
-    if action != UNDO and not worker.plane.is_running(server_of(instance)):
+    controller = instance_controller(region, instance)
+    if action != UNDO and not controller.plane.is_running(active_server_id(instance)):
         raise FaultError(f"The server of {instance['DBInstanceIdentifier']} does not run.")
     if action == VANISH:
         region.router.blackhole(instance["DBInstanceIdentifier"])
         action = "kill"
     elif action == UNDO:
         region.router.end_blackhole(instance["DBInstanceIdentifier"])
-    _do(worker, server_of(instance), action)
-    worker.wake()
+    _apply_to_server(controller, active_server_id(instance), action)
+    controller.wake()
 
 
-def _do(worker: Worker[Any], resource: str, action: str) -> None:
+def _apply_to_server(controller: Controller[Any], resource: str, action: str) -> None:
     if action == UNDO:
-        worker.plane.thaw(resource)
+        controller.plane.thaw(resource)
     elif action == "kill":
-        worker.set_serving(resource, False)
-        worker.plane.kill(resource)
+        controller.set_serving(resource, False)
+        controller.plane.kill(resource)
     else:
-        worker.plane.freeze(resource)
+        controller.plane.freeze(resource)
 
 
-def _kind_of(region: RegionState, name: str) -> str:
-    """The kind of resource called `name`: a network fault may hit each of the three."""
+def _network_target_kind(region: RegionState, name: str) -> str:
+    """Return whether `name` is a storage node, an instance or an AZ. A network fault can affect any of them."""
     if name in NODE_NAMES:
         return "storage-node"
     return "instance" if region.store.get(INSTANCE, name) else "az"
 
 
-def _zone(region: RegionState, name: str) -> str:
-    """An AZ by its name or its letter."""
+def _resolve_zone(region: RegionState, name: str) -> str:
+    """Return the full name of an AZ, given its name or letter. Raises FaultError."""
     zones = [f"{region.name}{letter}" for letter in sorted({node[0] for node in NODE_NAMES})]
     zone = f"{region.name}{name}" if len(name) == 1 else name
     if zone not in zones:
@@ -235,21 +243,23 @@ def _zone(region: RegionState, name: str) -> str:
     return zone
 
 
-def _instance(region: RegionState, name: str) -> Instance:
-    found = region.store.get(INSTANCE, name)
-    if found is None:
+def _require_instance(region: RegionState, name: str) -> Instance:
+    instance = region.store.get(INSTANCE, name)
+    if instance is None:
         names = ", ".join(item["DBInstanceIdentifier"] for item in region.store.all(INSTANCE))
         raise FaultError(f"There is no instance {name!r}. There are: {names or 'none'}.")
-    return found
+    return instance
 
 
-def _cluster(region: RegionState, name: object) -> Cluster:
-    """The named cluster, or the only one."""
-    there = region.store.all(CLUSTER)
-    found = [item for item in there if name is None or item["DBClusterIdentifier"] == str(name).lower()]
-    if len(found) == 1:
-        return found[0]
-    names = ", ".join(item["DBClusterIdentifier"] for item in there) or "none"
+def _require_cluster(region: RegionState, name: object) -> Cluster:
+    """Return the named cluster, or the only one if `name` is None. Raises FaultError."""
+    clusters = region.store.all(CLUSTER)
+    matches = [
+        cluster for cluster in clusters if name is None or cluster["DBClusterIdentifier"] == str(name).lower()
+    ]
+    if len(matches) == 1:
+        return matches[0]
+    names = ", ".join(cluster["DBClusterIdentifier"] for cluster in clusters) or "none"
     if name is not None:
         raise FaultError(f"There is no cluster {name!r}. There are: {names}.")
     raise FaultError(f"Say which cluster you mean (--cluster; in Python cluster=...). There are: {names}.")

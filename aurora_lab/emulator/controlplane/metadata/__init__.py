@@ -1,1 +1,1 @@
-"""Resources that are only stored: engine versions, classes, subnet groups, tags, certificates, events."""
+"""Resources without servers: engine versions, instance classes, subnet groups, tags, certificates and events."""

@@ -1,4 +1,4 @@
-"""DescribeAccountAttributes: an account's quotas, and how much of each is used."""
+"""DescribeAccountAttributes and DescribeSourceRegions: quotas, their usage, and the Regions to copy from."""
 
 from __future__ import annotations
 
@@ -7,47 +7,50 @@ from collections import Counter
 
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER,
-    CLUSTER_PARAMETERS,
+    CLUSTER_PARAMETER_GROUP,
     CLUSTER_SNAPSHOT,
     CUSTOM_ENDPOINT,
     INSTANCE,
-    INSTANCE_PARAMETERS,
+    INSTANCE_PARAMETER_GROUP,
     INSTANCE_SNAPSHOT,
     OPTION_GROUP,
     SUBNET_GROUP,
     SUBSCRIPTION,
-    is_database,
-    source_of,
+    is_rds_instance,
+    replica_source,
 )
-from aurora_lab.emulator.controlplane.state.common import QUOTAS, Filters, invalid_parameter_value, no_filters
-from aurora_lab.emulator.controlplane.state.part import Actions
+from aurora_lab.emulator.controlplane.state.common import (
+    QUOTAS,
+    Filters,
+    invalid_parameter_value,
+    reject_filters,
+)
+from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.store import Document
 
-SUBNETS_OF_DEFAULT_GROUP = 3
-REGION_NAME = re.compile(r"[a-z]{2}(-[a-z]+)+-\d+")
+DEFAULT_GROUP_SUBNET_COUNT = 3
+REGION_NAME_PATTERN = re.compile(r"[a-z]{2}(-[a-z]+)+-\d+")
 
 
 class AccountActions(Actions):
-    """The account's quotas, and the Regions from which it can copy."""
-
     def describe_account_attributes(self) -> Document:
-        """Every quota, with 0 used of resources that the lab lacks. No errors."""
-        used = self._used()
+        """List every quota. Usage is 0 for resources that the lab doesn't have."""
+        usage = self._quota_usage()
         return {
             "AccountQuotas": [
-                {"AccountQuotaName": name, "Used": used.get(name, 0), "Max": most}
-                for name, most in QUOTAS.items()
+                {"AccountQuotaName": name, "Used": usage.get(name, 0), "Max": limit}
+                for name, limit in QUOTAS.items()
             ]
         }
 
     def describe_source_regions(
         self, *, RegionName: str | None = None, Filters: Filters | None = None
     ) -> Document:
-        """The lab's other Regions, from which snapshots can be copied. Raises InvalidParameterValue."""
-        no_filters(Filters)
-        if RegionName is not None and not REGION_NAME.fullmatch(RegionName):
+        """List the lab's other Regions, from which snapshots can be copied. Raises InvalidParameterValue."""
+        reject_filters(Filters)
+        if RegionName is not None and not REGION_NAME_PATTERN.fullmatch(RegionName):
             raise invalid_parameter_value(f"{RegionName} is not a valid AWS Region name.")
-        names = sorted(there.name for there in self.region.regions.all())
+        names = sorted(region.name for region in self.region.regions.all())
         return {
             "SourceRegions": [
                 {
@@ -61,21 +64,21 @@ class AccountActions(Actions):
             ]
         }
 
-    def _used(self) -> dict[str, int]:
+    def _quota_usage(self) -> dict[str, int]:
         store = self.region.store
         clusters = store.all(CLUSTER)
-        databases = [item for item in store.all(INSTANCE) if is_database(item)]
-        replicas = Counter(source_of(item) for item in databases if source_of(item))
+        rds_instances = [item for item in store.all(INSTANCE) if is_rds_instance(item)]
+        replicas = Counter(replica_source(item) for item in rds_instances if replica_source(item))
         endpoints = Counter(item["DBClusterIdentifier"] for item in store.all(CUSTOM_ENDPOINT))
         subnet_groups = store.all(SUBNET_GROUP)
         subnets = [len(item["Subnets"]) for item in subnet_groups]
         return {
-            "AllocatedStorage": sum(item.get("AllocatedStorage", 0) for item in (*clusters, *databases)),
+            "AllocatedStorage": sum(item.get("AllocatedStorage", 0) for item in (*clusters, *rds_instances)),
             "CustomEndpointsPerDBCluster": max(endpoints.values(), default=0),
-            "DBClusterParameterGroups": len(store.all(CLUSTER_PARAMETERS)),
+            "DBClusterParameterGroups": len(store.all(CLUSTER_PARAMETER_GROUP)),
             "DBClusters": len(clusters),
             "DBInstances": len(store.all(INSTANCE)),
-            "DBParameterGroups": len(store.all(INSTANCE_PARAMETERS)),
+            "DBParameterGroups": len(store.all(INSTANCE_PARAMETER_GROUP)),
             "DBSubnetGroups": len(subnet_groups) + 1,
             "EventSubscriptions": len(store.all(SUBSCRIPTION)),
             "ManualClusterSnapshots": sum(
@@ -84,5 +87,5 @@ class AccountActions(Actions):
             "ManualSnapshots": sum(item["SnapshotType"] == "manual" for item in store.all(INSTANCE_SNAPSHOT)),
             "OptionGroups": len(store.all(OPTION_GROUP)),
             "ReadReplicasPerMaster": max(replicas.values(), default=0),
-            "SubnetsPerDBSubnetGroup": max([SUBNETS_OF_DEFAULT_GROUP, *subnets]),
+            "SubnetsPerDBSubnetGroup": max([DEFAULT_GROUP_SUBNET_COUNT, *subnets]),
         }

@@ -1,8 +1,8 @@
-"""The certificate authorities of RDS, by name.
+"""The certificate authorities (CAs) of RDS.
 
-Names and validity are AWS's, so that commands with such a name work here, too. The certificates of this
-region's servers are signed by the region's own authority, whose bundle clients verify against. So no
-thumbprint is given: AWS's would not match that bundle.
+The names and validity periods are AWS's, so commands that name a CA also work here. The region's server certificates
+are signed by its own CA, whose bundle clients verify against. Responses therefore have no thumbprint, because AWS's
+would not match that bundle.
 """
 
 from __future__ import annotations
@@ -16,8 +16,12 @@ from typing import Final
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.resources.documents import REGION
-from aurora_lab.emulator.controlplane.state.common import Filters, invalid_parameter_combination, no_filters
-from aurora_lab.emulator.controlplane.state.part import Actions
+from aurora_lab.emulator.controlplane.state.common import (
+    Filters,
+    invalid_parameter_combination,
+    reject_filters,
+)
+from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.store import Document
 
 DEFAULT_AUTHORITY = "rds-ca-rsa2048-g1"
@@ -30,22 +34,22 @@ AUTHORITIES: Final = (
 )
 AUTHORITY_NAMES: Final = tuple(name for name, _, _ in AUTHORITIES)
 # X.509's Validity in DER (RFC 5280, 4.1.2.5): a sequence of two times, with two digits for years before 2050.
-VALIDITY: Final = re.compile(
+VALIDITY_PATTERN: Final = re.compile(
     rb"\x30.[\x17\x18].\d{12,14}Z(?:\x17\x0d(?P<short>\d{12})|\x18\x0f(?P<long>\d{14}))Z", re.DOTALL
 )
 
 
-def valid_till(certificate: Path) -> str:
-    """When the server certificate in a PEM file expires. Raises OSError, ValueError."""
-    return _valid_till(certificate, certificate.stat().st_mtime_ns)
+def certificate_expiry(certificate: Path) -> str:
+    """Return the expiry time of the server certificate in a PEM file. Raises OSError, ValueError."""
+    return _read_expiry(certificate, certificate.stat().st_mtime_ns)
 
 
 @lru_cache(maxsize=32)
-def _valid_till(certificate: Path, _modified: int) -> str:
-    # Not with `cryptography`: importing it would add 10 MB to every region that describes an instance.
-    validity = VALIDITY.search(ssl.PEM_cert_to_DER_cert(certificate.read_text(encoding="ascii")))
+def _read_expiry(certificate: Path, _mtime_ns: int) -> str:
+    # Avoid `cryptography`: importing it would add 10 MB to every region that describes an instance.
+    validity = VALIDITY_PATTERN.search(ssl.PEM_cert_to_DER_cert(certificate.read_text(encoding="ascii")))
     if validity is None:
-        raise ValueError(f"{certificate} is no X.509 certificate")
+        raise ValueError(f"{certificate} is not an X.509 certificate")
     digits = validity["long"] or b"20" + validity["short"]
     return f"{datetime.strptime(digits.decode(), '%Y%m%d%H%M%S').replace(tzinfo=UTC):%Y-%m-%dT%H:%M:%SZ}"
 
@@ -54,22 +58,22 @@ class CertificateActions(Actions):
     def describe_certificates(
         self, *, CertificateIdentifier: str | None = None, Filters: Filters | None = None
     ) -> Document:
-        """All authorities, or the one that is named (in any case). Raises CertificateNotFound."""
-        no_filters(Filters)
-        default, _overridden = self._default()
+        """List all CAs, or the named one, ignoring case. Raises CertificateNotFound."""
+        reject_filters(Filters)
+        default, _overridden = self._default_authority()
         return {
             "DefaultCertificateForNewLaunches": default,
             "Certificates": [
-                self._certificate(name)
+                self._format_certificate(name)
                 for name in AUTHORITY_NAMES
-                if CertificateIdentifier is None or name == _known(CertificateIdentifier)
+                if CertificateIdentifier is None or name == _normalize_authority_name(CertificateIdentifier)
             ],
         }
 
     def modify_certificates(
         self, *, CertificateIdentifier: str | None = None, RemoveCustomerOverride: bool | None = None
     ) -> Document:
-        """Set or reset new instances' authority. Raises CertificateNotFound, InvalidParameterCombination."""
+        """Set or reset the CA for new instances. Raises CertificateNotFound, InvalidParameterCombination."""
         if (CertificateIdentifier is None) == (not RemoveCustomerOverride):
             raise invalid_parameter_combination(
                 "Either CertificateIdentifier or RemoveCustomerOverride must be specified, and not both."
@@ -77,33 +81,33 @@ class CertificateActions(Actions):
         store = self.region.store
         if CertificateIdentifier is None:
             store.delete(REGION, "certificate-override")
-            return {"Certificate": self._certificate(DEFAULT_AUTHORITY)}
-        name = _known(CertificateIdentifier)
+            return {"Certificate": self._format_certificate(DEFAULT_AUTHORITY)}
+        name = _normalize_authority_name(CertificateIdentifier)
         store.put(REGION, "certificate-override", {"CertificateIdentifier": name})
-        return {"Certificate": self._certificate(name)}
+        return {"Certificate": self._format_certificate(name)}
 
-    def _default(self) -> tuple[str, bool]:
-        """The authority of new instances, and whether the user chose it."""
-        chosen = self.region.store.get(REGION, "certificate-override")
-        return (chosen["CertificateIdentifier"], True) if chosen else (DEFAULT_AUTHORITY, False)
+    def _default_authority(self) -> tuple[str, bool]:
+        """Return the CA for new instances, and whether the user has overridden it."""
+        override = self.region.store.get(REGION, "certificate-override")
+        return (override["CertificateIdentifier"], True) if override else (DEFAULT_AUTHORITY, False)
 
-    def _certificate(self, name: str) -> Document:
-        _, begin, end = next(item for item in AUTHORITIES if item[0] == name)
-        default, overridden = self._default()
-        shape: Document = {
+    def _format_certificate(self, name: str) -> Document:
+        _, valid_from, valid_until = next(item for item in AUTHORITIES if item[0] == name)
+        default, overridden = self._default_authority()
+        response: Document = {
             "CertificateIdentifier": name,
             "CertificateType": "CA",
-            "ValidFrom": begin,
-            "ValidTill": end,
+            "ValidFrom": valid_from,
+            "ValidTill": valid_until,
             "CertificateArn": f"arn:aws:rds:{self.region.name}::cert:{name}",
             "CustomerOverride": overridden and name == default,
         }
-        if shape["CustomerOverride"]:
-            shape["CustomerOverrideValidTill"] = end
-        return shape
+        if response["CustomerOverride"]:
+            response["CustomerOverrideValidTill"] = valid_until
+        return response
 
 
-def _known(name: str) -> str:
+def _normalize_authority_name(name: str) -> str:
     if name.lower() not in AUTHORITY_NAMES:
         raise aws_error("CertificateNotFoundFault", f"Certificate not found: {name}")
     return name.lower()

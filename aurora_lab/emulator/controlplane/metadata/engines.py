@@ -1,35 +1,31 @@
-"""The engines of this region, in the versions that it can run: Aurora's two, and RDS for PostgreSQL."""
+"""The engines and versions that this region can run: Aurora PostgreSQL, Aurora MySQL and RDS for PostgreSQL."""
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Sequence
 from datetime import date, timedelta
-from itertools import product
-from types import MappingProxyType
 from typing import Any, Final
 
-from aurora_lab.emulator.controlplane.engines.engine import Engine, Lifecycle
-from aurora_lab.emulator.controlplane.engines.known import AURORA, ENGINES
+from aurora_lab.emulator.controlplane.engines.engine import Engine, SupportDates
+from aurora_lab.emulator.controlplane.engines.registry import AURORA_ENGINE_NAMES, ENGINES
 from aurora_lab.emulator.controlplane.metadata.certificates import AUTHORITY_NAMES
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, Cluster, Instance
+from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, Cluster
 from aurora_lab.emulator.controlplane.state.common import (
-    ENGINE,
+    AURORA_POSTGRESQL,
     Filters,
-    family,
-    filtered,
+    apply_filters,
     invalid_parameter_combination,
     invalid_parameter_value,
-    major,
-    no_filters,
-    zones,
+    major_version,
+    parameter_group_family,
+    reject_filters,
 )
-from aurora_lab.emulator.controlplane.state.part import Actions
+from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.runtime.versions import parse_version
 
-OTHER_ENGINES = """
+UNSUPPORTED_ENGINES = """
     custom-oracle-ee custom-oracle-ee-cdb custom-oracle-se2 custom-oracle-se2-cdb custom-sqlserver-ee
     custom-sqlserver-se custom-sqlserver-web db2-ae db2-ce db2-se mariadb mysql oracle-ee oracle-ee-cdb oracle-se2
     oracle-se2-cdb postgres sqlserver-dev-ee sqlserver-ee sqlserver-ex sqlserver-se sqlserver-web
@@ -42,40 +38,49 @@ PLATFORM_VERSIONS: Final = (
     ("3", 256.0, "Up to 256 ACUs, up to 30 percent faster than version 2."),
     ("4", 384.0, "Up to 384 ACUs, up to 30 percent faster than version 3."),
 )
-"""Number, largest capacity and our description of each version (FACTS 5.4)."""
+"""The number, maximum ACUs and the lab's description of each serverless platform version (FACTS 5.4)."""
 DEFAULT_PLATFORM_VERSION = "4"
-_NOT_HERE = "ParallelQuery Babelfish LimitlessDatabase LocalWriteForwarding Integrations"
-NOT_HERE: Final = {f"Supports{name}": False for name in _NOT_HERE.split()}
+_UNSUPPORTED_FEATURE_NAMES = "ParallelQuery Babelfish LimitlessDatabase LocalWriteForwarding Integrations"
+UNSUPPORTED_FEATURES: Final = {f"Supports{name}": False for name in _UNSUPPORTED_FEATURE_NAMES.split()}
 
 
-def check_engine(engine: str) -> None:
-    """Raises InvalidParameterValue for any but Aurora's."""
-    if engine not in AURORA:
+def require_aurora_engine(engine: str) -> None:
+    """Raise InvalidParameterValue unless `engine` is one of Aurora's."""
+    if engine not in AURORA_ENGINE_NAMES:
         reason = (
-            "is not offered by this local region" if engine in OTHER_ENGINES.split() else "does not exist"
+            "is not offered by this local region"
+            if engine in UNSUPPORTED_ENGINES.split()
+            else "does not exist"
         )
-        raise invalid_parameter_value(f"Invalid DB engine: {engine} {reason}; use {' or '.join(AURORA)}.")
+        raise invalid_parameter_value(
+            f"Invalid DB engine: {engine} {reason}; use {' or '.join(AURORA_ENGINE_NAMES)}."
+        )
 
 
-def offers(region: RegionState) -> list[tuple[Engine, str]]:
-    """Every engine with each of its versions."""
-    return [(engine, each) for engine in ENGINES.values() for each in engine.versions(region.engines)]
+def offered_engine_versions(region: RegionState) -> list[tuple[Engine, str]]:
+    return [
+        (engine, version)
+        for engine in ENGINES.values()
+        for version in engine.offered_versions(region.engines)
+    ]
 
 
-def check_engine_version(region: RegionState, engine: str, version: str | None) -> str:
-    """The full version of one of Aurora's engines. Raises InvalidParameterValue, and as `Engine.installed`."""
-    check_engine(engine)
-    return ENGINES[engine].installed(region.engines, version)
+def resolve_engine_version(region: RegionState, engine: str, version: str | None) -> str:
+    """Return the full version of an Aurora engine. Raises InvalidParameterValue, and as
+    `Engine.resolve_and_install`.
+    """
+    require_aurora_engine(engine)
+    return ENGINES[engine].resolve_and_install(region.engines, version)
 
 
-def versions_in_use(region: RegionState) -> set[str]:
-    """The default version and those of clusters and instances: AWS shows their default groups."""
-    items = (*region.store.view(CLUSTER).values(), *region.store.view(INSTANCE).values())
-    return {region.engines.default.version, *(item["EngineVersion"] for item in items)}
+def engine_versions_in_use(region: RegionState) -> set[str]:
+    """Return the default version and those of all clusters and instances. AWS lists default groups for these."""
+    documents = (*region.store.view(CLUSTER).values(), *region.store.view(INSTANCE).values())
+    return {region.engines.default.version, *(item["EngineVersion"] for item in documents)}
 
 
-def check_same_engine(cluster: Cluster, engine: str) -> None:
-    """Check that an instance's engine is its cluster's. Raises InvalidParameterCombination."""
+def require_same_engine(cluster: Cluster, engine: str) -> None:
+    """Raise InvalidParameterCombination if an instance's engine differs from its cluster's."""
     if engine != cluster["Engine"]:
         raise invalid_parameter_combination(
             f"The engine name requested for your DB instance ({engine}) doesn't match the engine name of your DB "
@@ -83,9 +88,9 @@ def check_same_engine(cluster: Cluster, engine: str) -> None:
         )
 
 
-def check_same_version(cluster: Cluster, version: str | None) -> None:
-    """Check that an instance's version is its cluster's. Raises InvalidParameterCombination."""
-    if version not in (None, cluster["EngineVersion"], major(cluster["EngineVersion"])):
+def require_same_version(cluster: Cluster, version: str | None) -> None:
+    """Raise InvalidParameterCombination if an instance's version differs from its cluster's."""
+    if version not in (None, cluster["EngineVersion"], major_version(cluster["EngineVersion"])):
         raise invalid_parameter_combination(
             f"The engine version that you requested for your DB instance ({version}) does not match the engine version "
             f"of your DB cluster ({cluster['EngineVersion']})."
@@ -104,28 +109,34 @@ class EngineActions(Actions):
         DefaultOnly: bool | None = None,
         **_: Any,
     ) -> Document:
-        """The region's versions of Aurora and RDS; an empty list for others. Raises InvalidParameterValue.
+        """List the region's Aurora and RDS versions, and none for other engines. Raises InvalidParameterValue.
 
-        IncludeAll changes nothing: all versions are available. Time zones are not a choice at creation.
+        IncludeAll has no effect, because all versions are available. No time zones are listed, because none can be
+        chosen at creation.
         """
         region = self.region
-        known = [
+        offered = [
             {
-                **_version(engine, version),
-                "ValidUpgradeTarget": _targets(engine, version, engine.versions(region.engines)),
+                **_format_engine_version(engine, version),
+                "ValidUpgradeTarget": _upgrade_targets(
+                    engine, version, engine.offered_versions(region.engines)
+                ),
             }
-            for engine, version in offers(region)
+            for engine, version in offered_engine_versions(region)
             if not DefaultOnly
-            or version == engine.latest(region.engines, EngineVersion and major(EngineVersion))
+            or version
+            == engine.latest_version(region.engines, EngineVersion and major_version(EngineVersion))
         ]
         if ListSupportedCharacterSets:
-            for item in known:
-                name, text = ENGINES[item["Engine"]].character_set
-                item["SupportedCharacterSets"] = [{"CharacterSetName": name, "CharacterSetDescription": text}]
-        versions = filtered(
+            for item in offered:
+                name, description = ENGINES[item["Engine"]].character_set
+                item["SupportedCharacterSets"] = [
+                    {"CharacterSetName": name, "CharacterSetDescription": description}
+                ]
+        versions = apply_filters(
             [
                 item
-                for item in known
+                for item in offered
                 if Engine in (None, item["Engine"])
                 and EngineVersion in (None, item["EngineVersion"], item["MajorEngineVersion"])
                 and DBParameterGroupFamily in (None, item["DBParameterGroupFamily"])
@@ -144,17 +155,19 @@ class EngineActions(Actions):
     def describe_db_major_engine_versions(
         self, *, Engine: str | None = None, MajorEngineVersion: str | None = None, **_: Any
     ) -> Document:
-        """The region's major versions of Aurora and RDS, and when AWS's support ends. No own errors."""
-        known: list[Document] = [
+        """List the region's major versions of Aurora and RDS, with the dates on which AWS's support ends."""
+        versions: list[Document] = [
             {
                 "Engine": engine.name,
                 "MajorEngineVersion": number,
-                "SupportedEngineLifecycles": _lifecycles(engine.lifecycles.get(number)),
+                "SupportedEngineLifecycles": _format_lifecycles(engine.support_dates.get(number)),
             }
-            for engine, number in dict.fromkeys((engine, major(each)) for engine, each in offers(self.region))
+            for engine, number in dict.fromkeys(
+                (engine, major_version(version)) for engine, version in offered_engine_versions(self.region)
+            )
             if Engine in (None, engine.name) and MajorEngineVersion in (None, number)
         ]
-        return {"DBMajorEngineVersions": known}
+        return {"DBMajorEngineVersions": versions}
 
     def describe_serverless_v2_platform_versions(
         self,
@@ -165,21 +178,21 @@ class EngineActions(Actions):
         DefaultOnly: bool | None = None,
         **_: Any,
     ) -> Document:
-        """The platform versions of Aurora, which both engines have (FACTS 5.4). Raises InvalidParameterValue."""
-        no_filters(Filters)
-        if Engine not in (None, *AURORA):
+        """List the platform versions, which both Aurora engines share (FACTS 5.4). Raises InvalidParameterValue."""
+        reject_filters(Filters)
+        if Engine not in (None, *AURORA_ENGINE_NAMES):
             raise invalid_parameter_value(f"Invalid DB engine: {Engine}")
         versions: list[Document] = [
             {
                 "ServerlessV2PlatformVersion": number,
                 "ServerlessV2PlatformVersionDescription": description,
                 "Engine": engine,
-                "ServerlessV2FeaturesSupport": {"MinCapacity": 0.0, "MaxCapacity": largest},
+                "ServerlessV2FeaturesSupport": {"MinCapacity": 0.0, "MaxCapacity": max_capacity},
                 "Status": "enabled",
                 "IsDefault": number == DEFAULT_PLATFORM_VERSION,
             }
-            for engine in AURORA
-            for number, largest, description in PLATFORM_VERSIONS
+            for engine in AURORA_ENGINE_NAMES
+            for number, max_capacity, description in PLATFORM_VERSIONS
             if Engine in (None, engine)
             and ServerlessV2PlatformVersion in (None, number)
             and (not DefaultOnly or number == DEFAULT_PLATFORM_VERSION)
@@ -187,54 +200,57 @@ class EngineActions(Actions):
         return {"ServerlessV2PlatformVersions": versions}
 
 
-def _targets(engine: Engine, version: str, versions: Sequence[str]) -> list[Document]:
-    """The versions to which a cluster can be upgraded; none for an RDS instance."""
+def _upgrade_targets(engine: Engine, version: str, versions: Sequence[str]) -> list[Document]:
+    """Return the versions to which a cluster can be upgraded. An RDS instance has none."""
     return [
         {
             "Engine": engine.name,
             "EngineVersion": target,
-            "Description": engine.describe(target),
+            "Description": engine.version_description(target),
             "AutoUpgrade": False,
-            "IsMajorVersionUpgrade": major(target) != major(version),
+            "IsMajorVersionUpgrade": major_version(target) != major_version(version),
             "SupportedEngineModes": ["provisioned"],
-            "SupportsGlobalDatabases": "GlobalClusterIdentifier" not in engine.lacks,
-            **NOT_HERE,
+            "SupportsGlobalDatabases": "GlobalClusterIdentifier" not in engine.unsupported_locally,
+            **UNSUPPORTED_FEATURES,
         }
         for target in versions
-        if engine.of_aurora and parse_version(target) > parse_version(version)
+        if engine.is_aurora and parse_version(target) > parse_version(version)
     ]
 
 
-def _version(engine: Engine, version: str) -> Document:
-    of_aurora = engine.of_aurora
+def _format_engine_version(engine: Engine, version: str) -> Document:
+    is_aurora = engine.is_aurora
     return {
         "Engine": engine.name,
-        "MajorEngineVersion": major(version),
+        "MajorEngineVersion": major_version(version),
         "EngineVersion": version,
-        "DBParameterGroupFamily": family(version, engine.name),
-        "DBEngineDescription": engine.title,
-        "DBEngineVersionDescription": engine.describe(version),
+        "DBParameterGroupFamily": parameter_group_family(version, engine.name),
+        "DBEngineDescription": engine.description,
+        "DBEngineVersionDescription": engine.version_description(version),
         "ExportableLogTypes": sorted(engine.log_types),
         "SupportsLogExportsToCloudwatchLogs": True,
-        "SupportsReadReplica": not of_aurora,
-        **({"SupportedEngineModes": ["provisioned"]} if of_aurora else {}),
+        "SupportsReadReplica": not is_aurora,
+        **({"SupportedEngineModes": ["provisioned"]} if is_aurora else {}),
         # s3Import, Lambda, SageMaker … need AWS services that no server of the lab can call.
         "SupportedFeatureNames": [],
         "Status": "available",
-        "SupportsGlobalDatabases": engine.name == ENGINE,
-        **NOT_HERE,
+        "SupportsGlobalDatabases": engine.name == AURORA_POSTGRESQL,
+        **UNSUPPORTED_FEATURES,
         "SupportsCertificateRotationWithoutRestart": True,
         "SupportedCACertificateIdentifiers": list(AUTHORITY_NAMES),
-        **({"ServerlessV2FeaturesSupport": engine.capacity(version)} if of_aurora else {}),
+        **({"ServerlessV2FeaturesSupport": engine.capacity_limits(version)} if is_aurora else {}),
     }
 
 
-def _lifecycles(dates: Lifecycle | None) -> list[Document]:
+def _format_lifecycles(dates: SupportDates | None) -> list[Document]:
     if dates is None:
         return []
-    begin, standard, extended = dates
-    afterwards = (date.fromisoformat(standard) + timedelta(days=1)).isoformat()
-    periods = [("standard", begin, standard), *([("extended", afterwards, extended)] if extended else [])]
+    standard_start, standard_end, extended_end = dates
+    extended_start = (date.fromisoformat(standard_end) + timedelta(days=1)).isoformat()
+    periods = [
+        ("standard", standard_start, standard_end),
+        *([("extended", extended_start, extended_end)] if extended_end else []),
+    ]
     return [
         {
             "LifecycleSupportName": f"open-source-rds-{name}-support",
@@ -243,157 +259,3 @@ def _lifecycles(dates: Lifecycle | None) -> list[Document]:
         }
         for name, first, last in periods
     ]
-
-
-# The DB instance classes, and the combinations that can be ordered.
-
-GIB = 1 << 30
-SERVERLESS = "db.serverless"
-
-# Sizes: UG Concepts.DBInstanceClass.Summary (copy of 2026-04-13); RUG has the same for RDS for PostgreSQL.
-# Which families run Aurora PostgreSQL 17: UG Concepts.DBInstanceClass.SupportAurora (same copy).
-VCPUS = {"large": 2, "xlarge": 4, **{f"{times}xlarge": 4 * times for times in (2, 4, 8, 12, 16, 24, 32, 48)}}
-TO_16XLARGE = ("large", "xlarge", "2xlarge", "4xlarge", "8xlarge", "12xlarge", "16xlarge")
-GENERATIONS = {
-    "5": (*TO_16XLARGE, "24xlarge"),
-    "6g": TO_16XLARGE,
-    "6i": (*TO_16XLARGE, "24xlarge", "32xlarge"),
-    "7g": TO_16XLARGE,
-    "7i": (*TO_16XLARGE, "24xlarge", "48xlarge"),
-    "8g": (*TO_16XLARGE, "24xlarge", "48xlarge"),
-}
-"""The sizes of the memory-optimized classes (r5, r6g …) and the general-purpose ones (m5, m6g …)."""
-BURSTABLE = {"medium": (2, 4), "large": (2, 8)}
-"""vCPUs and GiB of memory."""
-MORE_BURSTABLE = {"micro": (2, 1), "small": (2, 2), "xlarge": (4, 16), "2xlarge": (8, 32)}
-"""Only RDS for PostgreSQL has these sizes."""
-
-STORAGE_TYPES = ("aurora", "aurora-iopt1")
-VERSION = re.compile(r"[0-9]{1,2}(?:\.([0-9]{1,4})(?:[.-][0-9A-Za-z.-]*)?)?")
-MOST_MINORS = 40
-"""PostgreSQL has four minor releases a year for five years; AWS goes on for another three."""
-
-
-def _classes(family: str, gib_for_each_vcpu: int) -> dict[str, tuple[int, int]]:
-    return {
-        f"db.{family}{generation}.{size}": (VCPUS[size], VCPUS[size] * gib_for_each_vcpu * GIB)
-        for generation, sizes in GENERATIONS.items()
-        for size in sizes
-    }
-
-
-def _burstable(sizes: Mapping[str, tuple[int, int]]) -> dict[str, tuple[int, int]]:
-    return {
-        f"db.{family}.{size}": (vcpus, gib * GIB)
-        for family in ("t3", "t4g")
-        for size, (vcpus, gib) in sizes.items()
-    }
-
-
-CLASSES: Mapping[str, tuple[int, int]] = MappingProxyType(_burstable(BURSTABLE) | _classes("r", 8))
-"""Aurora's classes: vCPUs and bytes of memory."""
-DATABASE_CLASSES: Mapping[str, tuple[int, int]] = MappingProxyType(
-    {**CLASSES, **_burstable(MORE_BURSTABLE), **_classes("m", 4)}
-)
-"""The classes of RDS for PostgreSQL."""
-
-
-def instance_class(name: str) -> tuple[int, int] | None:
-    """The vCPUs and bytes of memory of a class; None if it cannot be ordered.
-
-    `db.serverless` gives (0, 0): its capacity is the cluster's range of ACUs (FACTS 5.1).
-    """
-    return (0, 0) if name == SERVERLESS else CLASSES.get(name)
-
-
-def is_serverless(instance: Instance) -> bool:
-    return bool(instance.get("DBInstanceClass") == SERVERLESS)
-
-
-def instance_classes() -> list[str]:
-    """Every class that can be ordered, by name."""
-    return sorted([*CLASSES, SERVERLESS])
-
-
-def check_version_exists(engine: str, version: str | None) -> None:
-    """Raises InvalidParameterCombination for a version that never existed, not for one missing here."""
-    if not version:
-        return
-    found = VERSION.fullmatch(version)
-    if found is None or int(found[1] or 0) > MOST_MINORS:
-        raise invalid_parameter_combination(f"Cannot find version {version} for {engine}")
-
-
-class OrderableActions(Actions):
-    def describe_orderable_db_instance_options(
-        self,
-        *,
-        Engine: str,
-        EngineVersion: str | None = None,
-        DBInstanceClass: str | None = None,
-        LicenseModel: str | None = None,
-        AvailabilityZoneGroup: str | None = None,
-        Vpc: bool | None = None,
-        Filters: Filters | None = None,
-        **_: Any,
-    ) -> Document:
-        """Each class with each storage type, for each version here. Raises like `check_version_exists`."""
-        no_filters(Filters)
-        engine = ENGINES.get(Engine)
-        if engine is None:
-            return {"OrderableDBInstanceOptions": []}
-        if not engine.options_only:
-            check_version_exists(Engine, EngineVersion)
-        offered = (
-            LicenseModel in (None, engine.license)
-            and AvailabilityZoneGroup in (None, self.region.name)
-            and Vpc is not False
-        )
-        options = [
-            option
-            for version in (engine.versions(self.region.engines) if offered else ())
-            if EngineVersion in (None, version)
-            for option in self._options(engine, version)
-            if DBInstanceClass in (None, option["DBInstanceClass"])
-        ]
-        return {"OrderableDBInstanceOptions": options}
-
-    def _options(self, engine: Engine, version: str) -> Iterator[Document]:
-        """The options of one of Aurora's engines."""
-        for name, storage in product(instance_classes(), STORAGE_TYPES):
-            burstable = name.startswith(("db.t3.", "db.t4g."))
-            yield {
-                **self._option(engine, version, name, storage),
-                "SupportedEngineModes": ["provisioned"],
-                "SupportedActivityStreamModes": [] if burstable else ["sync", "async"],
-                "SupportsGlobalDatabases": not burstable and "GlobalClusterIdentifier" not in engine.lacks,
-                "SupportsHttpEndpoint": "EnableHttpEndpoint" not in engine.lacks,
-            }
-
-    def _option(self, engine: Engine, version: str, name: str, storage: str) -> Document:
-        """What all engines have in common."""
-        return {
-            "Engine": engine.name,
-            "EngineVersion": version,
-            "DBInstanceClass": name,
-            "LicenseModel": engine.license,
-            "AvailabilityZones": [{"Name": zone} for zone in zones(self.region.name)],
-            "MultiAZCapable": not engine.of_aurora,
-            "ReadReplicaCapable": not engine.of_aurora,
-            "Vpc": True,
-            "SupportsStorageEncryption": True,
-            "StorageType": storage,
-            "SupportsIops": False,
-            "SupportsStorageThroughput": False,
-            "SupportsEnhancedMonitoring": True,
-            "SupportsIAMDatabaseAuthentication": "EnableIAMDatabaseAuthentication" not in engine.lacks,
-            "SupportsPerformanceInsights": True,
-            "AvailableProcessorFeatures": [],
-            "SupportsStorageAutoscaling": False,
-            "SupportsKerberosAuthentication": True,
-            "OutpostCapable": False,
-            "SupportsGlobalDatabases": False,
-            "SupportedNetworkTypes": ["IPV4"],
-            "SupportsClusters": False,
-            "SupportsDedicatedLogVolume": False,
-        }

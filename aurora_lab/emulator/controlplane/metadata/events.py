@@ -9,17 +9,17 @@ from aurora_lab.emulator.controlplane.state.common import (
     Filters,
     invalid_parameter_combination,
     invalid_parameter_value,
-    no_filters,
+    reject_filters,
 )
-from aurora_lab.emulator.controlplane.state.events import CATEGORIES
-from aurora_lab.emulator.controlplane.state.part import Actions
+from aurora_lab.emulator.controlplane.state.component import Actions
+from aurora_lab.emulator.controlplane.state.events import EVENT_CATEGORIES
 from aurora_lab.emulator.controlplane.store import Document
 
 DEFAULT_DURATION = timedelta(minutes=60)
 """API `DescribeEvents.Duration`."""
-KEPT = timedelta(days=14)
-"""How far back events can be requested (API `DescribeEvents`)."""
-SHOWN = ("SourceIdentifier", "SourceType", "Message", "EventCategories", "SourceArn")
+EVENT_RETENTION = timedelta(days=14)
+"""Older events can't be requested (API `DescribeEvents`)."""
+RESPONSE_FIELDS = ("SourceIdentifier", "SourceType", "Message", "EventCategories", "SourceArn")
 
 
 class EventActions(Actions):
@@ -34,21 +34,21 @@ class EventActions(Actions):
         EventCategories: Sequence[str] | None = None,
         Filters: Filters | None = None,
     ) -> Document:
-        """The events of the last hour or of the given times, the oldest first.
+        """List the events of the last hour or of the requested time range, oldest first.
 
-        Raises InvalidParameterCombination (an identifier without its type, an end before the start) and
-        InvalidParameterValue.
+        Raises InvalidParameterValue, or InvalidParameterCombination for an identifier without its type or an end
+        before the start.
         """
-        no_filters(Filters)
+        reject_filters(Filters)
         if SourceIdentifier is not None and SourceType is None:
             raise invalid_parameter_combination(
                 "SourceType must be specified when SourceIdentifier is specified."
             )
-        start, end = self._interval(StartTime, EndTime, Duration)
+        start, end = self._resolve_time_range(StartTime, EndTime, Duration)
         events = [
-            {**{name: event[name] for name in SHOWN}, "Date": event["at"]}
+            {**{name: event[name] for name in RESPONSE_FIELDS}, "Date": event["at"]}
             for event in self.region.store.events()
-            if start <= _moment(event["at"]) <= end
+            if start <= _parse_time(event["at"]) <= end
             and SourceType in (None, event["SourceType"])
             and (SourceIdentifier is None or event["SourceIdentifier"] == SourceIdentifier.lower())
             and (not EventCategories or set(EventCategories) & set(event["EventCategories"]))
@@ -58,38 +58,40 @@ class EventActions(Actions):
     def describe_event_categories(
         self, *, SourceType: str | None = None, Filters: Filters | None = None
     ) -> Document:
-        """The categories of each source type of Aurora's. Raises InvalidParameterValue."""
-        no_filters(Filters)
-        if SourceType is not None and SourceType not in CATEGORIES:
+        """List the event categories of each of Aurora's source types. Raises InvalidParameterValue."""
+        reject_filters(Filters)
+        if SourceType is not None and SourceType not in EVENT_CATEGORIES:
             raise invalid_parameter_value(
                 f"Invalid value {SourceType} for parameter SourceType: it must be one of "
-                f"{', '.join(sorted(CATEGORIES))}."
+                f"{', '.join(sorted(EVENT_CATEGORIES))}."
             )
         return {
             "EventCategoriesMapList": [
                 {"SourceType": source, "EventCategories": list(categories)}
-                for source, categories in CATEGORIES.items()
+                for source, categories in EVENT_CATEGORIES.items()
                 if SourceType in (None, source)
             ]
         }
 
-    def _interval(
+    def _resolve_time_range(
         self, start: datetime | str | None, end: datetime | str | None, minutes: int | None
     ) -> tuple[datetime, datetime]:
         if minutes is not None and minutes < 1:
             raise invalid_parameter_value(
                 f"Invalid value {minutes} for parameter Duration: it must be at least 1 minute."
             )
-        now = _moment(self.region.now())
-        last = _moment(end) if end is not None else now
+        now = _parse_time(self.region.now())
+        last = _parse_time(end) if end is not None else now
         # The duration applies only without a start, and counts back from the end.
-        length = min(timedelta(minutes=minutes), KEPT) if minutes is not None else DEFAULT_DURATION
-        first = _moment(start) if start is not None else last - length
+        duration = (
+            min(timedelta(minutes=minutes), EVENT_RETENTION) if minutes is not None else DEFAULT_DURATION
+        )
+        first = _parse_time(start) if start is not None else last - duration
         if first > last:
             raise invalid_parameter_combination("StartTime must be earlier than EndTime.")
-        return max(first, now - KEPT), last
+        return max(first, now - EVENT_RETENTION), last
 
 
-def _moment(value: datetime | str) -> datetime:
-    moment = datetime.fromisoformat(value) if isinstance(value, str) else value
-    return moment if moment.tzinfo else moment.replace(tzinfo=UTC)
+def _parse_time(value: datetime | str) -> datetime:
+    parsed = datetime.fromisoformat(value) if isinstance(value, str) else value
+    return parsed if parsed.tzinfo else parsed.replace(tzinfo=UTC)

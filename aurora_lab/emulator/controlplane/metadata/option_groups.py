@@ -1,6 +1,7 @@
-"""Option groups, which are only stored: PostgreSQL has extensions instead of options, so all are empty.
+"""Option groups. They are only stored and always empty, because PostgreSQL has extensions instead of options.
 
-AWS creates one for each engine and major version, `default:postgres-17`, and instances are members of it.
+AWS creates a default group for each engine and major version, such as `default:postgres-17`, and makes instances
+members of it.
 """
 
 from __future__ import annotations
@@ -9,55 +10,58 @@ from collections.abc import Sequence
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.engines.known import engines_with
-from aurora_lab.emulator.controlplane.metadata.engines import offers, versions_in_use
-from aurora_lab.emulator.controlplane.metadata.tags import remove_tags, tags_at_creation
+from aurora_lab.emulator.controlplane.engines.registry import engines_with_version
+from aurora_lab.emulator.controlplane.metadata.engines import engine_versions_in_use, offered_engine_versions
+from aurora_lab.emulator.controlplane.metadata.tags import delete_all_tags, store_initial_tags
 from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, INSTANCE_SNAPSHOT, OPTION_GROUP
-from aurora_lab.emulator.controlplane.resources.documents import POSTGRES as ENGINE
+from aurora_lab.emulator.controlplane.resources.documents import RDS_POSTGRES as ENGINE
 from aurora_lab.emulator.controlplane.resources.shapes import OptionGroup, Tag
+from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
 from aurora_lab.emulator.controlplane.state.common import (
     QUOTAS,
     Filters,
-    find,
-    identifier,
     invalid_parameter_combination,
     invalid_parameter_value,
-    major,
-    no_filters,
-    own_name,
-    public,
+    major_version,
+    public_fields,
+    reject_filters,
+    require_document,
 )
-from aurora_lab.emulator.controlplane.state.part import Actions
+from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
 from aurora_lab.emulator.controlplane.store import Document
 
-DEFAULT = "default:"
-LONGEST_NAME = 255
+DEFAULT_GROUP_PREFIX = "default:"
+MAX_NAME_LENGTH = 255
 
 
 def default_option_group(version: str, engine: str = ENGINE) -> str:
-    """The name of the default option group of an engine version, as `default:aurora-mysql-8-4`."""
-    return f"{DEFAULT}{engine}-{major(version).replace('.', '-')}"
+    """Return the name of an engine version's default option group, such as `default:aurora-mysql-8-4`."""
+    return f"{DEFAULT_GROUP_PREFIX}{engine}-{major_version(version).replace('.', '-')}"
 
 
-def find_option_group(region: RegionState, name: str) -> OptionGroup:
-    """A group by name or ARN, which may be a default one. Raises OptionGroupNotFoundFault."""
-    plain = own_name(region, "og", name)
-    for engine, version in offers(region):
-        if plain == default_option_group(version, engine.name):
-            number = major(version)
-            return _group(
-                region, plain, engine.name, number, f"Default option group for {engine.name} {number}"
+def get_option_group(region: RegionState, name: str) -> OptionGroup:
+    """Return a custom or default option group by name or ARN. Raises OptionGroupNotFoundFault."""
+    group_name = resolve_resource_name(region, "og", name)
+    for engine, version in offered_engine_versions(region):
+        if group_name == default_option_group(version, engine.name):
+            major = major_version(version)
+            return _build_option_group(
+                region, group_name, engine.name, major, f"Default option group for {engine.name} {major}"
             )
     message = f"Specified OptionGroupName: {name} not found."
-    return find(region.store, OPTION_GROUP, plain, "OptionGroupNotFoundFault", message)
+    return require_document(region.store, OPTION_GROUP, group_name, "OptionGroupNotFoundFault", message)
 
 
-def option_group_for(region: RegionState, name: str | None) -> str | None:
-    """The name of the requested group. Raises OptionGroupNotFoundFault, InvalidParameterCombination."""
+def resolve_option_group_name(region: RegionState, name: str | None) -> str | None:
+    """Return the stored name of the requested option group, or None if the request names none.
+
+    Raises OptionGroupNotFoundFault, or InvalidParameterCombination for a group of another engine.
+    """
     if not name:
         return None
-    group = find_option_group(region, name)
+    group = get_option_group(region, name)
     if group["EngineName"] != ENGINE:
         raise invalid_parameter_combination(
             f"The option group {group['OptionGroupName']} is of engine {group['EngineName']}: "
@@ -77,12 +81,12 @@ class OptionGroupActions(Actions):
         Tags: Sequence[Tag] | None = None,
     ) -> Document:
         region = self.region
-        name = identifier(OptionGroupName, "OptionGroupName", LONGEST_NAME)
+        name = normalize_identifier(OptionGroupName, "OptionGroupName", MAX_NAME_LENGTH)
         if EngineName != ENGINE:
             raise invalid_parameter_value(
                 f"Invalid DB engine: {EngineName} has no option groups in this local region."
             )
-        if MajorEngineVersion not in map(major, region.engines.versions()):
+        if MajorEngineVersion not in map(major_version, region.engines.offered_versions()):
             raise invalid_parameter_combination(
                 f"Cannot find major version {MajorEngineVersion} for {EngineName}"
             )
@@ -90,7 +94,7 @@ class OptionGroupActions(Actions):
             raise invalid_parameter_value(
                 "The parameter OptionGroupDescription must be provided and must not be blank."
             )
-        group = _group(region, name, EngineName, MajorEngineVersion, OptionGroupDescription)
+        group = _build_option_group(region, name, EngineName, MajorEngineVersion, OptionGroupDescription)
         with region.store.transaction():
             if region.store.get(OPTION_GROUP, name) is not None:
                 raise aws_error(
@@ -102,8 +106,8 @@ class OptionGroupActions(Actions):
                     f"Cannot have more than {QUOTAS['OptionGroups']} option groups.",
                 )
             region.store.put(OPTION_GROUP, name, group)
-            tags_at_creation(region, group["OptionGroupArn"], Tags)
-        return {"OptionGroup": public(group)}
+            store_initial_tags(region, group["OptionGroupArn"], Tags)
+        return {"OptionGroup": public_fields(group)}
 
     def describe_option_groups(
         self,
@@ -115,66 +119,68 @@ class OptionGroupActions(Actions):
         **_: Any,
     ) -> Document:
         region = self.region
-        no_filters(Filters)
+        reject_filters(Filters)
         if OptionGroupName is not None:
             if EngineName or MajorEngineVersion:
                 raise invalid_parameter_combination(
                     "OptionGroupName cannot be used together with EngineName or MajorEngineVersion."
                 )
-            return {"OptionGroupsList": [public(find_option_group(region, OptionGroupName))]}
+            return {"OptionGroupsList": [public_fields(get_option_group(region, OptionGroupName))]}
         if MajorEngineVersion and not EngineName:
             raise invalid_parameter_combination(
                 "If MajorEngineVersion is specified, EngineName must be specified too."
             )
         names = {
             default_option_group(version, engine.name)
-            for version in versions_in_use(region)
-            for engine in engines_with(version)
+            for version in engine_versions_in_use(region)
+            for engine in engines_with_version(version)
         }
-        defaults = [find_option_group(region, name) for name in names]
-        found = [
-            public(item)
+        defaults = [get_option_group(region, name) for name in names]
+        groups = [
+            public_fields(item)
             for item in [*defaults, *region.store.all(OPTION_GROUP)]
             if EngineName in (None, item["EngineName"])
             and MajorEngineVersion in (None, item["MajorEngineVersion"])
         ]
-        return {"OptionGroupsList": sorted(found, key=lambda item: str(item["OptionGroupName"]))}
+        return {"OptionGroupsList": sorted(groups, key=lambda item: str(item["OptionGroupName"]))}
 
     def delete_option_group(self, *, OptionGroupName: str) -> Document:
-        """Raises OptionGroupNotFoundFault; InvalidOptionGroupStateFault for a default or a used group."""
+        """Raises OptionGroupNotFoundFault, or InvalidOptionGroupStateFault for a default group or one in use."""
         region = self.region
         with region.store.transaction():
-            group = find_option_group(region, OptionGroupName)
+            group = get_option_group(region, OptionGroupName)
             name = str(group["OptionGroupName"])
-            if name.startswith(DEFAULT):
+            if name.startswith(DEFAULT_GROUP_PREFIX):
                 raise aws_error(
                     "InvalidOptionGroupStateFault", f"The default option group {name} cannot be deleted."
                 )
-            if _is_used(region, name):
+            if _is_group_in_use(region, name):
                 raise aws_error(
                     "InvalidOptionGroupStateFault",
                     f"The option group '{name}' cannot be deleted because it is in use.",
                 )
             region.store.delete(OPTION_GROUP, name)
-            remove_tags(region, group["OptionGroupArn"])
+            delete_all_tags(region, group["OptionGroupArn"])
         return {}
 
 
-def _is_used(region: RegionState, name: str) -> bool:
-    """Whether an instance or a DB snapshot is in a group."""
+def _is_group_in_use(region: RegionState, name: str) -> bool:
+    """Return whether an instance or a DB snapshot refers to the option group."""
     return any(
-        each["OptionGroupName"] == name
+        membership["OptionGroupName"] == name
         for item in region.store.all(INSTANCE)
-        for each in item.get("OptionGroupMemberships", ())
+        for membership in item.get("OptionGroupMemberships", ())
     ) or any(item["OptionGroupName"] == name for item in region.store.all(INSTANCE_SNAPSHOT))
 
 
-def _group(region: RegionState, name: str, engine: str, number: str, description: str) -> OptionGroup:
+def _build_option_group(
+    region: RegionState, name: str, engine: str, major_version: str, description: str
+) -> OptionGroup:
     return {
         "OptionGroupName": name,
         "OptionGroupDescription": description,
         "EngineName": engine,
-        "MajorEngineVersion": number,
+        "MajorEngineVersion": major_version,
         "Options": [],
         "AllowsVpcAndNonVpcInstanceMemberships": True,
         "OptionGroupArn": region.arn("og", name),

@@ -1,4 +1,4 @@
-"""Tags: on any resource that has an ARN and exists."""
+"""Tags on RDS resources. Any existing resource with an ARN can be tagged."""
 
 from __future__ import annotations
 
@@ -7,19 +7,19 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.metadata.engines import offers
+from aurora_lab.emulator.controlplane.metadata.engines import offered_engine_versions
 from aurora_lab.emulator.controlplane.resources.documents import (
     BRANCH,
     CLUSTER,
-    CLUSTER_PARAMETERS,
+    CLUSTER_PARAMETER_GROUP,
     CLUSTER_SNAPSHOT,
     CUSTOM_ENDPOINT,
-    ENDPOINT,
     INSTANCE,
-    INSTANCE_PARAMETERS,
+    INSTANCE_PARAMETER_GROUP,
     INSTANCE_SNAPSHOT,
     OPTION_GROUP,
     PROXY,
+    PROXY_ENDPOINT,
     RETAINED_BACKUP,
     SUBNET_GROUP,
     SUBSCRIPTION,
@@ -27,98 +27,102 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     Tags,
 )
 from aurora_lab.emulator.controlplane.resources.shapes import Tag
+from aurora_lab.emulator.controlplane.state.arns import parse_arn, resolve_resource_name
 from aurora_lab.emulator.controlplane.state.common import (
     Filters,
-    family,
     invalid_parameter_value,
-    no_filters,
-    own_name,
-    parse_arn,
+    parameter_group_family,
+    reject_filters,
 )
+from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.global_databases import GLOBAL_DATABASE, GlobalDatabase
-from aurora_lab.emulator.controlplane.state.part import Actions
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind
 
-MOST_TAGS = 50
-LONGEST_KEY, LONGEST_VALUE = 128, 256
+MAX_TAGS = 50
+MAX_KEY_LENGTH, MAX_VALUE_LENGTH = 128, 256
 RESERVED_PREFIXES = ("aws:", "rds:")
-SIGNS = frozenset("_.:/=+-@")
-"""Allowed besides letters (Unicode L), digits (N) and white space (Z): API `Tag`."""
+ALLOWED_SYMBOLS = frozenset("_.:/=+-@")
+"""Allowed in addition to letters (Unicode L), digits (N) and white space (Z): API `Tag`."""
 
 
-TAGGABLE: Final[Mapping[str, Kind[Any]]] = {
+TAGGABLE_KINDS: Final[Mapping[str, Kind[Any]]] = {
     "cluster-auto-backup": RETAINED_BACKUP,
     "global-cluster": GLOBAL_DATABASE,
     "cluster": CLUSTER,
     "db": INSTANCE,
     "cluster-endpoint": CUSTOM_ENDPOINT,
-    "cluster-pg": CLUSTER_PARAMETERS,
-    "pg": INSTANCE_PARAMETERS,
+    "cluster-pg": CLUSTER_PARAMETER_GROUP,
+    "pg": INSTANCE_PARAMETER_GROUP,
     "subgrp": SUBNET_GROUP,
     "cluster-snapshot": CLUSTER_SNAPSHOT,
     "snapshot": INSTANCE_SNAPSHOT,
     "db-proxy": PROXY,
-    "db-proxy-endpoint": ENDPOINT,
+    "db-proxy-endpoint": PROXY_ENDPOINT,
     "es": SUBSCRIPTION,
     "og": OPTION_GROUP,
     "branch": BRANCH,
 }
-"""The kind of document for each kind of resource in ARNs."""
-NOT_FOUND: Final[Mapping[str, str]] = {CLUSTER_PARAMETERS: "DBParameterGroup", SUBSCRIPTION: "Subscription"}
-"""Kinds that have another name in the error for a missing one."""
+"""The document kind for each resource type in an ARN."""
+NOT_FOUND_ERROR_PREFIXES: Final[Mapping[str, str]] = {
+    CLUSTER_PARAMETER_GROUP: "DBParameterGroup",
+    SUBSCRIPTION: "Subscription",
+}
+"""Kinds whose not-found error code does not start with the kind's name."""
 
 
-def checked_tags(tags: Sequence[Tag]) -> list[Tag]:
-    """Tags in their stored form, ordered by key. Raises InvalidParameterValue."""
-    return as_list(_checked(tags))
+def normalize_tags(tags: Sequence[Tag]) -> list[Tag]:
+    """Validate tags and return them in their stored form, sorted by key. Raises InvalidParameterValue."""
+    return tags_to_list(_validate_tags(tags))
 
 
-def tags_at_creation(region: RegionState, arn: str, tags: Sequence[Tag] | None) -> None:
+def store_initial_tags(region: RegionState, arn: str, tags: Sequence[Tag] | None) -> None:
     """Store the tags of a new resource. Raises InvalidParameterValue."""
     if tags:
-        _write(region, arn, _checked(tags))
+        _store_tags(region, arn, _validate_tags(tags))
 
 
-def tags_of(region: RegionState, arn: str) -> list[Tag]:
-    """The tags of a resource, ordered by key."""
-    if (found := _global_database(region, arn)) is not None:
-        return list(found.get("TagList") or [])
+def list_tags(region: RegionState, arn: str) -> list[Tag]:
+    """Return a resource's tags, sorted by key."""
+    if (global_database := _find_global_database(region, arn)) is not None:
+        return list(global_database.get("TagList") or [])
     document = region.store.get(TAGS, arn)
     return list(document["TagList"]) if document else []
 
 
-def remove_tags(region: RegionState, arn: str) -> None:
+def delete_all_tags(region: RegionState, arn: str) -> None:
     region.store.delete(TAGS, arn)
 
 
 def resource_exists(region: RegionState, arn: str) -> bool:
-    kind, name = _parse(region, arn)
+    kind, name = _parse_kind_and_name(region, arn)
     if kind is None:
         return False
     if kind == GLOBAL_DATABASE:
-        return _global_database(region, arn) is not None
+        return _find_global_database(region, arn) is not None
     if kind == RETAINED_BACKUP:
         # Every cluster has an automated backup, and so do some deleted ones.
         resources = [*region.store.all(CLUSTER), *region.store.all(RETAINED_BACKUP)]
         names = [item["DbClusterResourceId"].lower().removeprefix("cluster-") for item in resources]
         return name.removeprefix("ab-") in names
-    return _is_default(region, kind, name) or region.store.get(kind, name.lower()) is not None
+    return _is_default_group(region, kind, name) or region.store.get(kind, name.lower()) is not None
 
 
-def add_tags(region: RegionState, name: str, tags: Sequence[Tag]) -> None:
-    """Add tags to the resource with this ARN. Raises InvalidParameterValue, or its kind's not-found error."""
+def add_tags(region: RegionState, resource_name: str, tags: Sequence[Tag]) -> None:
+    """Add tags to the resource with this ARN. Raises InvalidParameterValue, or the resource's not-found error."""
     with region.store.transaction():
-        arn = _existing(region, name)
-        _write(region, arn, {**as_dict(tags_of(region, arn)), **_checked(tags)})
+        arn = _require_resource(region, resource_name)
+        _store_tags(region, arn, {**tags_to_dict(list_tags(region, arn)), **_validate_tags(tags)})
 
 
-def take_tags(region: RegionState, name: str, keys: Sequence[str]) -> None:
-    """Remove tags from the resource with this ARN, and ignore unknown keys. Raises the same as `add_tags`."""
+def remove_tags_by_key(region: RegionState, resource_name: str, keys: Sequence[str]) -> None:
+    """Remove tags from the resource with this ARN, ignoring unknown keys. Raises the same as `add_tags`."""
     with region.store.transaction():
-        arn = _existing(region, name)
-        kept = {key: value for key, value in as_dict(tags_of(region, arn)).items() if key not in keys}
-        _write(region, arn, kept)
+        arn = _require_resource(region, resource_name)
+        remaining = {
+            key: value for key, value in tags_to_dict(list_tags(region, arn)).items() if key not in keys
+        }
+        _store_tags(region, arn, remaining)
 
 
 class TagActions(Actions):
@@ -129,31 +133,35 @@ class TagActions(Actions):
 
     def list_tags_for_resource(self, *, ResourceName: str, Filters: Filters | None = None) -> Document:
         """Raises InvalidParameterValue, or the not-found error of the resource's kind."""
-        no_filters(Filters)
-        return {"TagList": tags_of(self.region, _existing(self.region, ResourceName))}
+        reject_filters(Filters)
+        return {"TagList": list_tags(self.region, _require_resource(self.region, ResourceName))}
 
     def remove_tags_from_resource(self, *, ResourceName: str, TagKeys: Sequence[str]) -> Document:
         """Unknown keys are ignored. Raises the same as `add_tags_to_resource`."""
-        take_tags(self.region, ResourceName, TagKeys)
+        remove_tags_by_key(self.region, ResourceName, TagKeys)
         return {}
 
 
-def _checked(tags: Sequence[Tag]) -> dict[str, str]:
+def _validate_tags(tags: Sequence[Tag]) -> dict[str, str]:
     result: dict[str, str] = {}
     for tag in tags:
         key, value = tag.get("Key", ""), tag.get("Value", "")
-        if not 1 <= len(key) <= LONGEST_KEY:
-            raise invalid_parameter_value(f"A tag key must have from 1 to {LONGEST_KEY} characters: '{key}'.")
-        if len(value) > LONGEST_VALUE:
+        if not 1 <= len(key) <= MAX_KEY_LENGTH:
             raise invalid_parameter_value(
-                f"A tag value must have at most {LONGEST_VALUE} characters (key '{key}')."
+                f"A tag key must have from 1 to {MAX_KEY_LENGTH} characters: '{key}'."
+            )
+        if len(value) > MAX_VALUE_LENGTH:
+            raise invalid_parameter_value(
+                f"A tag value must have at most {MAX_VALUE_LENGTH} characters (key '{key}')."
             )
         for text in (key, value):
             if text.lower().startswith(RESERVED_PREFIXES):
                 raise invalid_parameter_value(
                     f"Tag keys and values cannot begin with 'aws:' or 'rds:': '{text}'."
                 )
-            if not all(character in SIGNS or _is_word(character) for character in text):
+            if not all(
+                character in ALLOWED_SYMBOLS or _is_alphanumeric_or_space(character) for character in text
+            ):
                 raise invalid_parameter_value(
                     "A tag may contain letters, digits, white space and the signs _ . : / = + - @ only: "
                     f"'{text}'."
@@ -164,60 +172,65 @@ def _checked(tags: Sequence[Tag]) -> dict[str, str]:
     return result
 
 
-def _write(region: RegionState, arn: str, tags: Mapping[str, str]) -> None:
-    """Store a resource's tags, even if none are left: the Resource Groups Tagging API still lists it."""
-    if len(tags) > MOST_TAGS:
-        raise invalid_parameter_value(f"A resource can have at most {MOST_TAGS} tags.")
-    if _global_database(region, arn) is not None:
+def _store_tags(region: RegionState, arn: str, tags: Mapping[str, str]) -> None:
+    """Store a resource's tags. Even an empty list is stored, so that the Resource Groups Tagging API lists it."""
+    if len(tags) > MAX_TAGS:
+        raise invalid_parameter_value(f"A resource can have at most {MAX_TAGS} tags.")
+    if _find_global_database(region, arn) is not None:
         store = region.regions.first.store
         with store.transaction():
-            if (found := _global_database(region, arn)) is not None:
-                found["TagList"] = as_list(tags)
-                store.put(GLOBAL_DATABASE, found["GlobalClusterIdentifier"], found)
+            if (global_database := _find_global_database(region, arn)) is not None:
+                global_database["TagList"] = tags_to_list(tags)
+                store.put(GLOBAL_DATABASE, global_database["GlobalClusterIdentifier"], global_database)
     else:
-        region.store.put(TAGS, arn, Tags(TagList=as_list(tags)))
+        region.store.put(TAGS, arn, Tags(TagList=tags_to_list(tags)))
 
 
-def _existing(region: RegionState, arn: str) -> str:
-    """The ARN in its stored form. Raises InvalidParameterValue, or its kind's not-found error."""
-    kind, name = _parse(region, arn)
+def _require_resource(region: RegionState, arn: str) -> str:
+    """Return the ARN in its stored form. Raises InvalidParameterValue, or the resource's not-found error."""
+    kind, name = _parse_kind_and_name(region, arn)
     if kind is None:
         raise invalid_parameter_value(f"Invalid resource name: {arn}")
     if not resource_exists(region, arn):
-        raise aws_error(f"{NOT_FOUND.get(kind, kind)}NotFoundFault", f"{kind} not found: {name}")
+        raise aws_error(
+            f"{NOT_FOUND_ERROR_PREFIXES.get(kind, kind)}NotFoundFault", f"{kind} not found: {name}"
+        )
     return arn.lower()
 
 
-def _parse(region: RegionState, arn: str) -> tuple[Kind[Any] | None, str]:
-    found = parse_arn(arn)
-    if found is None or not own_name(region, found.kind, arn):
+def _parse_kind_and_name(region: RegionState, arn: str) -> tuple[Kind[Any] | None, str]:
+    parsed = parse_arn(arn)
+    if parsed is None or not resolve_resource_name(region, parsed.kind, arn):
         return None, arn
-    return TAGGABLE.get(found.kind), found.name
+    return TAGGABLE_KINDS.get(parsed.kind), parsed.name
 
 
-def _global_database(region: RegionState, arn: str) -> GlobalDatabase | None:
-    """The global database with this ARN. Its own document, in the lab's first Region, has its tags."""
-    found = parse_arn(arn)
-    if found is None or found.kind != "global-cluster":
+def _find_global_database(region: RegionState, arn: str) -> GlobalDatabase | None:
+    """Return the global database with this ARN. Its tags are in its own document, in the lab's first Region."""
+    parsed = parse_arn(arn)
+    if parsed is None or parsed.kind != "global-cluster":
         return None
-    return region.regions.first.store.get(GLOBAL_DATABASE, own_name(region, found.kind, arn))
+    return region.regions.first.store.get(GLOBAL_DATABASE, resolve_resource_name(region, parsed.kind, arn))
 
 
-def _is_default(region: RegionState, kind: Kind[Any], name: str) -> bool:
-    if kind in (CLUSTER_PARAMETERS, INSTANCE_PARAMETERS):
-        return name in {f"default.{family(version, engine.name)}" for engine, version in offers(region)}
+def _is_default_group(region: RegionState, kind: Kind[Any], name: str) -> bool:
+    if kind in (CLUSTER_PARAMETER_GROUP, INSTANCE_PARAMETER_GROUP):
+        return name in {
+            f"default.{parameter_group_family(version, engine.name)}"
+            for engine, version in offered_engine_versions(region)
+        }
     if kind == OPTION_GROUP:
         return name.startswith("default:")
     return kind == SUBNET_GROUP and name == "default"
 
 
-def as_list(tags: Mapping[str, str]) -> list[Tag]:
+def tags_to_list(tags: Mapping[str, str]) -> list[Tag]:
     return [{"Key": key, "Value": tags[key]} for key in sorted(tags)]
 
 
-def as_dict(tags: Sequence[Tag]) -> dict[str, str]:
+def tags_to_dict(tags: Sequence[Tag]) -> dict[str, str]:
     return {tag["Key"]: tag["Value"] for tag in tags}
 
 
-def _is_word(character: str) -> bool:
+def _is_alphanumeric_or_space(character: str) -> bool:
     return unicodedata.category(character)[0] in "LNZ"

@@ -1,1 +1,1 @@
-"""AWS services that the course needs but does not teach, by moto."""
+"""Uses moto for the AWS services that the course needs but does not teach."""

@@ -1,7 +1,7 @@
-"""AWS services that the course needs but does not teach, by moto, behind the region's own port.
+"""Serves supporting AWS services with moto on the region's port, and builds the region's WSGI application.
 
-moto is imported at the first call to one of them (0.4 s, 20 MB), never before. Its state lives in memory and
-ends with the region's process.
+moto is imported lazily at the first request to one of them, which costs 0.4 s and 20 MB. Its state is in memory and
+is lost when the region's process exits.
 """
 
 from __future__ import annotations
@@ -18,17 +18,12 @@ from aurora_lab.emulator.controlplane.api.application import ApiApplication, Fal
 from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpResponse
 from aurora_lab.emulator.controlplane.api.errors import AwsError, not_implemented_error
 from aurora_lab.emulator.controlplane.api.long_polling import LongPollSlots
-from aurora_lab.emulator.controlplane.autoscaling.keeper import Alarm
+from aurora_lab.emulator.controlplane.autoscaling.alarms import ScalingAlarm
 from aurora_lab.emulator.controlplane.home import ACCOUNT, DEFAULT_REGION
-from aurora_lab.emulator.controlplane.moto.rules import (
-    correct_cloudwatch,
-    correct_kms,
-    correct_sns,
-    correct_sqs,
-)
-from aurora_lab.emulator.controlplane.notifications import correct_events
-from aurora_lab.emulator.controlplane.security_groups.ec2 import same_names
-from aurora_lab.emulator.controlplane.state.metrics import NAMESPACE, Metrics, Sample
+from aurora_lab.emulator.controlplane.moto.patches import patch_cloudwatch, patch_kms, patch_sns, patch_sqs
+from aurora_lab.emulator.controlplane.notifications.eventbridge import patch_eventbridge
+from aurora_lab.emulator.controlplane.security_groups.ec2 import patch_default_vpc_ids
+from aurora_lab.emulator.controlplane.state.metrics import NAMESPACE, MetricBuffer, MetricSample
 from aurora_lab.emulator.runtime.lazy_imports import botocore_model
 
 if TYPE_CHECKING:
@@ -36,188 +31,191 @@ if TYPE_CHECKING:
 
 log = logging.getLogger(__name__)
 
-SERVICES = frozenset(
+MOTO_SERVICES = frozenset(
     {"kms", "s3", "sts", "iam", "cloudwatch", "secretsmanager", "logs", "ec2", "sqs", "sns", "events"}
 )
-"""Mounted services, by botocore's names. moto's versions of Aurora's own services behave unlike Aurora."""
+"""By botocore's names. Aurora's own services are excluded, because moto's versions behave unlike Aurora."""
 
-HANDS_ON: Final[Mapping[str, Sequence[str]]] = {"sns": ("sqs",), "events": ("sns", "logs")}
-"""The services to which a service passes messages on: moto needs them loaded by then."""
+DOWNSTREAM_SERVICES: Final[Mapping[str, Sequence[str]]] = {"sns": ("sqs",), "events": ("sns", "logs")}
+"""The services that each service delivers messages to. moto needs them to be loaded first."""
 
-KEPT_DATA = 100_000
-"""How many values CloudWatch keeps, the newest ones: moto would never drop any."""
+MAX_METRIC_DATAPOINTS = 100_000
+"""CloudWatch keeps only this many of the newest values. moto itself never drops any."""
 
 
 class MotoMount:
-    """moto's services. Its backends are not thread-safe, so one request is answered at a time."""
+    """Dispatches requests to moto, one at a time, because its backends are not thread-safe."""
 
     def __init__(
         self,
-        metrics: Metrics | None = None,
+        metrics: MetricBuffer | None = None,
         account: str = ACCOUNT,
         region: str = DEFAULT_REGION,
-        alarms: Callable[[], Sequence[Alarm]] = tuple,
+        alarms: Callable[[], Sequence[ScalingAlarm]] = tuple,
         beside: MotoMount | None = None,
         *,
         before: Mapping[str, Callable[[Any], None]] | None = None,
         after: Mapping[str, Callable[[Any], None]] | None = None,
         holds: LongPollSlots | None = None,
     ) -> None:
-        """`metrics` and `alarms`: the region's own, which CloudWatch is given before it answers.
+        """Create the mount of one Region.
 
-        `before` and `after`: by service, a function that gets moto's backend before or after each answer.
-        `beside`: the mount of another Region of this process; moto answers one of them at a time.
-        `holds`: how many answers may wait for a message at once.
+        `metrics` and `alarms` are the region's own, and are published to CloudWatch before each of its requests.
+        `before` and `after` map a service to a hook that is called with moto's backend around each request.
+        `beside` is another Region's mount whose lock is shared, because moto serves one request at a time.
+        `holds` limits how many long polls may wait for a message at once.
         """
         self._metrics, self._account, self._region, self._alarms = metrics, account, region, alarms
         self._before, self._after = before or {}, after or {}
-        self._shown: set[str] = set()
+        self._published_alarms: set[str] = set()
         self._holds = holds or LongPollSlots()
         self._lock: threading.Condition = beside._lock if beside is not None else threading.Condition()
-        """Notified after each answer, so that requests waiting for a message check again."""
+        """Notified after each request, so that long polls check for a message again."""
         self._apps: dict[str, WSGIApplication] = {}
 
     def supports(self, service: str) -> bool:
-        return service in SERVICES
+        return service in MOTO_SERVICES
 
     def respond(self, service: str, environ: WSGIEnvironment) -> HttpResponse:
-        """moto's answer. Raises AwsError where moto does not implement the operation."""
+        """Return moto's response. Raises AwsError if moto does not implement the operation."""
         # moto reads the path as it was sent; PATH_INFO has lost encoded slashes and spaces.
         environ = {**environ, "RAW_URI": environ.get("REQUEST_URI") or environ.get("PATH_INFO", "/")}
         try:
-            with self._ready(service) as app:
-                response = _call(app, environ)
+            with self._locked_app(service) as app:
+                response = _call_wsgi_app(app, environ)
         except NotImplementedError as error:
             raise not_implemented_error(f"This operation of {service}") from error
         except AssertionError as error:
             if not isinstance(error.__context__, botocore_model.OperationNotFoundError):
                 raise
-            raise _no_operation(service) from error
-        kind = response.headers.get("Content-Type", "")
-        if response.status >= 400 and kind.startswith("text/html"):
-            # Flask's error page, for people: no AWS client can read it.
-            log.warning("moto answered %s with a page: HTTP %d", service, response.status)
-            raise _no_operation(service)
+            raise _invalid_action_error(service) from error
+        content_type = response.headers.get("Content-Type", "")
+        if response.status >= 400 and content_type.startswith("text/html"):
+            # No AWS client can parse Flask's HTML error page.
+            log.warning("moto returned an HTML error page for %s: HTTP %d", service, response.status)
+            raise _invalid_action_error(service)
         return response
 
     @contextmanager
-    def opened(self, service: str) -> Iterator[Any]:
-        """moto's backend of a service in this Region, to read or change it directly."""
-        with self._ready(service):
-            yield self._backend(service)
+    def locked_backend(self, service: str) -> Iterator[Any]:
+        """Yield moto's backend for a service in this Region, for direct access under the lock."""
+        with self._locked_app(service):
+            yield self._get_backend(service)
 
     @contextmanager
-    def _ready(self, service: str) -> Iterator[WSGIApplication]:
-        """The WSGI application of a service; meanwhile, nobody else reads or changes moto's data."""
-        with self._lock, ExitStack() as others:
-            for other in HANDS_ON.get(service, ()):
-                others.enter_context(self._ready(other))
-            app = self._app(service)
+    def _locked_app(self, service: str) -> Iterator[WSGIApplication]:
+        """Yield a service's WSGI application while holding the lock on moto's data, and run the hooks around it."""
+        with self._lock, ExitStack() as stack:
+            for downstream in DOWNSTREAM_SERVICES.get(service, ()):
+                stack.enter_context(self._locked_app(downstream))
+            app = self._load_app(service)
             if service == "cloudwatch" and self._metrics is not None:
-                self._publish(self._metrics.drain())
-                self._show(self._alarms())
+                self._publish_metrics(self._metrics.drain())
+                self._publish_alarms(self._alarms())
             if service in self._before:
-                self._before[service](self._backend(service))
+                self._before[service](self._get_backend(service))
             yield app
             if service in self._after:
-                self._after[service](self._backend(service))
+                self._after[service](self._get_backend(service))
             self._lock.notify_all()
 
-    def _publish(self, samples: list[Sample]) -> None:
-        backend = self._backend("cloudwatch")
+    def _publish_metrics(self, samples: list[MetricSample]) -> None:
+        backend = self._get_backend("cloudwatch")
         data = [
             {
                 "MetricName": sample.name,
                 "Dimensions": [{"Name": name, "Value": value} for name, value in dimensions],
-                "Timestamp": sample.at.replace(tzinfo=None),  # moto's times are in UTC and do not say so
+                "Timestamp": sample.at.replace(tzinfo=None),  # moto uses naive UTC times.
                 "Unit": sample.unit,
-                **_values(sample),
+                **_metric_value_fields(sample),
             }
             for sample in samples
-            for dimensions in sample.about
+            for dimensions in sample.dimension_sets
         ]
         backend.put_metric_data(NAMESPACE, data)
-        del backend.metric_data[:-KEPT_DATA]
+        del backend.metric_data[:-MAX_METRIC_DATAPOINTS]
 
-    def _show(self, alarms: Sequence[Alarm]) -> None:
-        """Make CloudWatch show these alarms in their present state, and remove those that are gone."""
-        backend = self._backend("cloudwatch")
+    def _publish_alarms(self, alarms: Sequence[ScalingAlarm]) -> None:
+        """Put these alarms into CloudWatch in their current state, and delete published ones that no longer exist."""
+        backend = self._get_backend("cloudwatch")
         names = {alarm.name for alarm in alarms}
-        backend.delete_alarms(list(self._shown - names))
-        self._shown = names
+        backend.delete_alarms(list(self._published_alarms - names))
+        self._published_alarms = names
         for alarm in alarms:
-            # Unwrapped, it skips the checks for users: Application Auto Scaling acts on its alarms itself.
-            shown = inspect.unwrap(backend.put_metric_alarm)(**alarm.definition)
-            # Set directly: moto would say that the state has changed now.
-            shown.state_value, shown.state_reason = alarm.state, alarm.reason
-            shown.state_updated_timestamp = alarm.since.replace(tzinfo=None)
+            # Unwrap to skip the validation of user requests: Application Auto Scaling acts on its alarms itself.
+            moto_alarm = inspect.unwrap(backend.put_metric_alarm)(**alarm.definition)
+            # Set the state directly, because moto would record the current time as the time of the change.
+            moto_alarm.state_value, moto_alarm.state_reason = alarm.state, alarm.reason
+            moto_alarm.state_updated_timestamp = alarm.since.replace(tzinfo=None)
 
-    def _app(self, service: str) -> WSGIApplication:
+    def _load_app(self, service: str) -> WSGIApplication:
         if service not in self._apps:
             module = importlib.import_module("moto.moto_server.werkzeug_app")
             self._apps[service] = module.create_backend_app(service)
             if service == "ec2":
-                with same_names():
-                    self._backend("ec2")
+                with patch_default_vpc_ids():
+                    self._get_backend("ec2")
             elif service == "kms":
-                correct_kms(self._backend("kms"), f"arn:aws:kms:{self._region}:{self._account}:")
+                patch_kms(self._get_backend("kms"), f"arn:aws:kms:{self._region}:{self._account}:")
             elif service == "cloudwatch":
-                correct_cloudwatch(self._backend("cloudwatch"))
+                patch_cloudwatch(self._get_backend("cloudwatch"))
             elif service == "sqs":
-                correct_sqs(self._backend("sqs"), self._lock, self._holds)
+                patch_sqs(self._get_backend("sqs"), self._lock, self._holds)
             elif service == "sns":
-                correct_sns(self._backend("sns"))
+                patch_sns(self._get_backend("sns"))
             elif service == "events":
-                correct_events(self._backend("events"), self._backend)
+                patch_eventbridge(self._get_backend("events"), self._get_backend)
         return self._apps[service]
 
-    def _backend(self, service: str) -> Any:
+    def _get_backend(self, service: str) -> Any:
         backends = importlib.import_module("moto.backends").get_backend(service)
-        of_account = backends[self._account]
+        account_backends = backends[self._account]
         # Resources that belong to no Region are stored under their partition.
-        return of_account[self._region if self._region in of_account.regions else "aws"]
+        return account_backends[self._region if self._region in account_backends.regions else "aws"]
 
 
-def _values(sample: Sample) -> dict[str, Any]:
-    if (spread := sample.spread) is None:
+def _metric_value_fields(sample: MetricSample) -> dict[str, Any]:
+    if (spread := sample.statistics) is None:
         return {"Value": sample.value}
-    figures = {
+    statistics = {
         "Sum": spread.total,
-        "Minimum": spread.low,
-        "Maximum": spread.high,
+        "Minimum": spread.minimum,
+        "Maximum": spread.maximum,
         "SampleCount": spread.count,
     }
-    return {"StatisticValues": figures}
+    return {"StatisticValues": statistics}
 
 
-def _no_operation(service: str) -> AwsError:
+def _invalid_action_error(service: str) -> AwsError:
     return AwsError(
         "InvalidAction", f"{service} has no operation for this request in this local Aurora region."
     )
 
 
-def _call(app: WSGIApplication, environ: WSGIEnvironment) -> HttpResponse:
+def _call_wsgi_app(app: WSGIApplication, environ: WSGIEnvironment) -> HttpResponse:
     head: list[tuple[str, list[tuple[str, str]]]] = []
-    early: list[bytes] = []
+    written: list[bytes] = []
 
-    def start(status: str, headers: list[tuple[str, str]], _exc_info: Any = None) -> Callable[[bytes], None]:
+    def start_response(
+        status: str, headers: list[tuple[str, str]], _exc_info: Any = None
+    ) -> Callable[[bytes], None]:
         head[:] = [(status, headers)]
-        return early.append
+        return written.append
 
-    parts: Iterable[bytes] = app(environ, start)
+    chunks: Iterable[bytes] = app(environ, start_response)
     try:
-        body = b"".join(parts)
+        body = b"".join(chunks)
     finally:
-        if close := getattr(parts, "close", None):
+        if close := getattr(chunks, "close", None):
             close()
     status, headers = head[0]
-    # A HEAD's Content-Length describes a body that is not sent, so it stays; others are computed again.
+    # Keep Content-Length for HEAD, where it describes the omitted body. Otherwise it is recomputed.
     dropped = {"connection"} if environ["REQUEST_METHOD"] == "HEAD" else {"connection", "content-length"}
-    kept = {name: value for name, value in headers if name.lower() not in dropped}
-    return HttpResponse(int(status.split(" ", 1)[0]), b"".join(early) + body, kept)
+    response_headers = {name: value for name, value in headers if name.lower() not in dropped}
+    return HttpResponse(int(status.split(" ", 1)[0]), b"".join(written) + body, response_headers)
 
 
-def make_app(
+def create_wsgi_app(
     providers: Mapping[str, object],
     fallback: FallbackServices | None = None,
     lab: WSGIApplication | None = None,
@@ -226,13 +224,14 @@ def make_app(
     account: str = ACCOUNT,
     held_answers: int = 32,
 ) -> ApiApplication:
-    """The WSGI application for one region.
+    """Return the WSGI application for one region.
 
-    `providers` has an object for each of the region's own services, by botocore's name: a method for each
-    operation it implements, `def describe_db_clusters(self, context, *, DBClusterIdentifier=None, ...)`, that
-    returns the output as a dict and raises AwsError. `fallback` answers for other services (default: moto's).
-    `lab` answers below `/_lab/`. `held_answers` is how many answers `hold` may keep at once; the HTTP server
-    must have more threads than that.
+    `providers` maps botocore's name of each natively implemented service to an object with one method per operation,
+    such as `def describe_db_clusters(self, context, *, DBClusterIdentifier=None, ...)`. A method returns the response
+    as a dict or raises AwsError.
+
+    `fallback` handles the other services and defaults to moto. `lab` handles paths below `/_lab/`. `held_answers`
+    limits how many responses may be held at once. The HTTP server needs more threads than that.
     """
     holds = LongPollSlots(held_answers)
     fallback = fallback or MotoMount(holds=holds)

@@ -10,31 +10,31 @@ from aurora_lab.emulator.controlplane.parameters.effects import effective_parame
 from aurora_lab.emulator.controlplane.parameters.groups import (
     CLUSTER_GROUP,
     INSTANCE_GROUP,
-    SOURCES,
-    GroupKind,
-    check_family,
-    create_group,
+    PARAMETER_SOURCES,
+    ParameterGroupKind,
+    create_parameter_group,
     family_parameters,
-    find_group,
-    find_own_group,
-    groups,
-    is_default,
-    is_used,
-    modify,
-    parameter_shapes,
-    reset,
+    format_group_parameters,
+    get_custom_group,
+    get_parameter_group,
+    is_default_group,
+    is_group_in_use,
+    list_parameter_groups,
+    modify_parameters,
+    normalize_family_name,
+    reset_parameters,
 )
-from aurora_lab.emulator.controlplane.resources.documents import TAGS, changes_of
+from aurora_lab.emulator.controlplane.resources.documents import TAGS, parameter_changes
 from aurora_lab.emulator.controlplane.resources.shapes import Tag
 from aurora_lab.emulator.controlplane.state.common import (
     Filters,
-    filtered,
+    apply_filters,
     invalid_parameter_value,
-    no_filters,
-    public,
+    public_fields,
+    reject_filters,
 )
-from aurora_lab.emulator.controlplane.state.events import notify
-from aurora_lab.emulator.controlplane.state.part import Actions
+from aurora_lab.emulator.controlplane.state.component import Actions
+from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.store import Document
 
 __all__ = ["ParameterActions", "effective_parameters"]
@@ -52,7 +52,7 @@ class ParameterActions(Actions):
         Description: str,
         Tags: Tags | None = None,
     ) -> Document:
-        return self._create(
+        return self._create_group(
             CLUSTER_GROUP, DBClusterParameterGroupName, DBParameterGroupFamily, Description, Tags
         )
 
@@ -65,22 +65,22 @@ class ParameterActions(Actions):
         Tags: Tags | None = None,
     ) -> Document:
         source, target = SourceDBClusterParameterGroupIdentifier, TargetDBClusterParameterGroupIdentifier
-        return self._copy(CLUSTER_GROUP, source, target, TargetDBClusterParameterGroupDescription, Tags)
+        return self._copy_group(CLUSTER_GROUP, source, target, TargetDBClusterParameterGroupDescription, Tags)
 
     def describe_db_cluster_parameter_groups(
         self, *, DBClusterParameterGroupName: str | None = None, Filters: Filters | None = None
     ) -> Document:
-        return self._groups(CLUSTER_GROUP, DBClusterParameterGroupName, Filters)
+        return self._describe_groups(CLUSTER_GROUP, DBClusterParameterGroupName, Filters)
 
     def describe_db_cluster_parameters(
         self, *, DBClusterParameterGroupName: str, Source: str | None = None, Filters: Filters | None = None
     ) -> Document:
-        return self._parameters(CLUSTER_GROUP, DBClusterParameterGroupName, Source, Filters)
+        return self._describe_parameters(CLUSTER_GROUP, DBClusterParameterGroupName, Source, Filters)
 
     def modify_db_cluster_parameter_group(
         self, *, DBClusterParameterGroupName: str, Parameters: Parameters
     ) -> Document:
-        return modify(self.region, CLUSTER_GROUP, DBClusterParameterGroupName, Parameters)
+        return modify_parameters(self.region, CLUSTER_GROUP, DBClusterParameterGroupName, Parameters)
 
     def reset_db_cluster_parameter_group(
         self,
@@ -89,16 +89,18 @@ class ParameterActions(Actions):
         ResetAllParameters: bool | None = None,
         Parameters: Parameters | None = None,
     ) -> Document:
-        return reset(self.region, CLUSTER_GROUP, DBClusterParameterGroupName, ResetAllParameters, Parameters)
+        return reset_parameters(
+            self.region, CLUSTER_GROUP, DBClusterParameterGroupName, ResetAllParameters, Parameters
+        )
 
     def delete_db_cluster_parameter_group(self, *, DBClusterParameterGroupName: str) -> Document:
-        return self._delete(CLUSTER_GROUP, DBClusterParameterGroupName)
+        return self._delete_group(CLUSTER_GROUP, DBClusterParameterGroupName)
 
     def describe_engine_default_cluster_parameters(
         self, *, DBParameterGroupFamily: str, Filters: Filters | None = None, **_: Any
     ) -> Document:
-        # AWS's reference has no filters here; CloudFormation filters by `parameter-name` all the same.
-        return self._engine_defaults(CLUSTER_GROUP, DBParameterGroupFamily, Filters)
+        # AWS's reference lists no filters here, but CloudFormation filters by `parameter-name` anyway.
+        return self._describe_engine_defaults(CLUSTER_GROUP, DBParameterGroupFamily, Filters)
 
     def create_db_parameter_group(
         self,
@@ -108,7 +110,9 @@ class ParameterActions(Actions):
         Description: str,
         Tags: Tags | None = None,
     ) -> Document:
-        return self._create(INSTANCE_GROUP, DBParameterGroupName, DBParameterGroupFamily, Description, Tags)
+        return self._create_group(
+            INSTANCE_GROUP, DBParameterGroupName, DBParameterGroupFamily, Description, Tags
+        )
 
     def copy_db_parameter_group(
         self,
@@ -119,25 +123,25 @@ class ParameterActions(Actions):
         Tags: Tags | None = None,
     ) -> Document:
         source, target = SourceDBParameterGroupIdentifier, TargetDBParameterGroupIdentifier
-        return self._copy(INSTANCE_GROUP, source, target, TargetDBParameterGroupDescription, Tags)
+        return self._copy_group(INSTANCE_GROUP, source, target, TargetDBParameterGroupDescription, Tags)
 
     def describe_db_parameter_groups(
         self, *, DBParameterGroupName: str | None = None, Filters: Filters | None = None
     ) -> Document:
-        return self._groups(INSTANCE_GROUP, DBParameterGroupName, Filters)
+        return self._describe_groups(INSTANCE_GROUP, DBParameterGroupName, Filters)
 
     def describe_db_parameters(
         self, *, DBParameterGroupName: str, Source: str | None = None, Filters: Filters | None = None
     ) -> Document:
-        return self._parameters(INSTANCE_GROUP, DBParameterGroupName, Source, Filters)
+        return self._describe_parameters(INSTANCE_GROUP, DBParameterGroupName, Source, Filters)
 
     def modify_db_parameter_group(self, *, DBParameterGroupName: str, Parameters: Parameters) -> Document:
-        answer = modify(self.region, INSTANCE_GROUP, DBParameterGroupName, Parameters)
-        name = answer["DBParameterGroupName"]
+        response = modify_parameters(self.region, INSTANCE_GROUP, DBParameterGroupName, Parameters)
+        name = response["DBParameterGroupName"]
         for item in Parameters:
             parameter, value, method = item["ParameterName"], item["ParameterValue"], item["ApplyMethod"]
-            notify(self.region, "RDS-EVENT-0037", name, name=parameter, value=value, method=method)
-        return answer
+            emit_rds_event(self.region, "RDS-EVENT-0037", name, name=parameter, value=value, method=method)
+        return response
 
     def reset_db_parameter_group(
         self,
@@ -146,78 +150,97 @@ class ParameterActions(Actions):
         ResetAllParameters: bool | None = None,
         Parameters: Parameters | None = None,
     ) -> Document:
-        return reset(self.region, INSTANCE_GROUP, DBParameterGroupName, ResetAllParameters, Parameters)
+        return reset_parameters(
+            self.region, INSTANCE_GROUP, DBParameterGroupName, ResetAllParameters, Parameters
+        )
 
     def delete_db_parameter_group(self, *, DBParameterGroupName: str) -> Document:
-        return self._delete(INSTANCE_GROUP, DBParameterGroupName)
+        return self._delete_group(INSTANCE_GROUP, DBParameterGroupName)
 
     def describe_engine_default_parameters(
         self, *, DBParameterGroupFamily: str, Filters: Filters | None = None, **_: Any
     ) -> Document:
-        return self._engine_defaults(INSTANCE_GROUP, DBParameterGroupFamily, Filters)
+        return self._describe_engine_defaults(INSTANCE_GROUP, DBParameterGroupFamily, Filters)
 
-    def _create(
-        self, kind: GroupKind, name: str, family_name: str, description: str, tags: Tags | None
+    def _create_group(
+        self, kind: ParameterGroupKind, name: str, family_name: str, description: str, tags: Tags | None
     ) -> Document:
-        known = check_family(self.region, kind, family_name)
-        group = create_group(self.region, kind, name, description, family_name=known, tags=tags, changes={})
-        return {kind.store_kind: public(group)}
+        stored_family = normalize_family_name(self.region, kind, family_name)
+        group = create_parameter_group(
+            self.region, kind, name, description, family_name=stored_family, tags=tags, changes={}
+        )
+        return {kind.store_kind: public_fields(group)}
 
-    def _groups(self, kind: GroupKind, name: str | None, filters: Filters | None) -> Document:
-        no_filters(filters)
-        found = groups(self.region, kind) if name is None else [find_group(self.region, kind, name)]
-        return {f"{kind.store_kind}s": [public(item) for item in found]}
-
-    def _parameters(
-        self, kind: GroupKind, name: str, source: str | None, filters: Filters | None
+    def _describe_groups(
+        self, kind: ParameterGroupKind, name: str | None, filters: Filters | None
     ) -> Document:
-        if source is not None and source not in SOURCES:
+        reject_filters(filters)
+        groups = (
+            list_parameter_groups(self.region, kind)
+            if name is None
+            else [get_parameter_group(self.region, kind, name)]
+        )
+        return {f"{kind.store_kind}s": [public_fields(item) for item in groups]}
+
+    def _describe_parameters(
+        self, kind: ParameterGroupKind, name: str, source: str | None, filters: Filters | None
+    ) -> Document:
+        if source is not None and source not in PARAMETER_SOURCES:
             raise invalid_parameter_value(
-                f"Invalid value {source} for parameter Source: {' | '.join(SOURCES)}"
+                f"Invalid value {source} for parameter Source: {' | '.join(PARAMETER_SOURCES)}"
             )
-        shapes = _named(parameter_shapes(self.region, kind, find_group(self.region, kind, name)), filters)
-        return {"Parameters": [item for item in shapes if source in (None, item["Source"])]}
+        parameters = _filter_by_name(
+            format_group_parameters(self.region, kind, get_parameter_group(self.region, kind, name)), filters
+        )
+        return {"Parameters": [item for item in parameters if source in (None, item["Source"])]}
 
-    def _copy(
-        self, kind: GroupKind, source: str, target: str, description: str, tags: Tags | None
+    def _copy_group(
+        self, kind: ParameterGroupKind, source: str, target: str, description: str, tags: Tags | None
     ) -> Document:
-        found = find_group(self.region, kind, source)
-        if is_default(kind.name(found)):
+        source_group = get_parameter_group(self.region, kind, source)
+        if is_default_group(kind.name(source_group)):
             raise invalid_parameter_value(
-                f"You can't copy a default {kind.store_kind}: {kind.name(found)}. Create a new one, "
+                f"You can't copy a default {kind.store_kind}: {kind.name(source_group)}. Create a new one, "
                 "which takes its values from the defaults."
             )
-        known, changes = found["DBParameterGroupFamily"], changes_of(found)
-        group = create_group(
-            self.region, kind, target, description, family_name=known, tags=tags, changes=changes
+        family_name, changes = source_group["DBParameterGroupFamily"], parameter_changes(source_group)
+        group = create_parameter_group(
+            self.region, kind, target, description, family_name=family_name, tags=tags, changes=changes
         )
-        return {kind.store_kind: public(group)}
+        return {kind.store_kind: public_fields(group)}
 
-    def _delete(self, kind: GroupKind, name: str) -> Document:
-        if is_default(kind.name(find_group(self.region, kind, name))):
+    def _delete_group(self, kind: ParameterGroupKind, name: str) -> Document:
+        if is_default_group(kind.name(get_parameter_group(self.region, kind, name))):
             raise aws_error(
                 "InvalidDBParameterGroupStateFault",
                 f"Default {kind.store_kind} cannot be deleted: {name.lower()}",
             )
         with self.region.store.transaction():
-            document = find_own_group(self.region, kind, name)
-            stored = kind.name(document)
-            if is_used(self.region, kind, stored):
+            document = get_custom_group(self.region, kind, name)
+            stored_name = kind.name(document)
+            if is_group_in_use(self.region, kind, stored_name):
                 raise aws_error(
                     "InvalidDBParameterGroupStateFault",
-                    f"One or more database {kind.level}s are still members of this parameter group {stored}, "
+                    f"One or more database {kind.level}s are still members of this parameter group {stored_name}, "
                     "so the group cannot be deleted",
                 )
-            self.region.store.delete(kind.store_kind, stored)
+            self.region.store.delete(kind.store_kind, stored_name)
             self.region.store.delete(TAGS, kind.arn(document))
         return {}
 
-    def _engine_defaults(self, kind: GroupKind, name: str, filters: Filters | None) -> Document:
-        found = check_family(self.region, kind, name)
-        known = family_parameters(self.region, kind, found).values()
-        shapes = [item.shape(cluster=kind.is_cluster, in_group=False) for item in known]
-        return {"EngineDefaults": {"DBParameterGroupFamily": found, "Parameters": _named(shapes, filters)}}
+    def _describe_engine_defaults(
+        self, kind: ParameterGroupKind, family_name: str, filters: Filters | None
+    ) -> Document:
+        stored_family = normalize_family_name(self.region, kind, family_name)
+        definitions = family_parameters(self.region, kind, stored_family).values()
+        parameters = [item.to_response(cluster=kind.is_cluster, in_group=False) for item in definitions]
+        return {
+            "EngineDefaults": {
+                "DBParameterGroupFamily": stored_family,
+                "Parameters": _filter_by_name(parameters, filters),
+            }
+        }
 
 
-def _named(shapes: list[Document], filters: Filters | None) -> list[Document]:
-    return filtered(shapes, filters, {"parameter-name": lambda item: item["ParameterName"]})
+def _filter_by_name(parameters: list[Document], filters: Filters | None) -> list[Document]:
+    return apply_filters(parameters, filters, {"parameter-name": lambda item: item["ParameterName"]})

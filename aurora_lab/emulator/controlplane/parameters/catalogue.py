@@ -1,4 +1,4 @@
-"""The parameters of a parameter group family: PostgreSQL's own settings and Aurora's, in the API's format."""
+"""Builds the parameters of a parameter group family from PostgreSQL's settings and Aurora's additions."""
 
 from __future__ import annotations
 
@@ -6,14 +6,14 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, Final
 
-from aurora_lab.emulator.controlplane.engines.versions import Catalogue
+from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue
 from aurora_lab.emulator.controlplane.parameters import aurora, rds
 from aurora_lab.emulator.controlplane.parameters.parameter import (
-    AURORA_OWN,
-    FORCE_SSL_BY_DEFAULT_FROM,
+    AURORA_ADDED_PARAMETERS,
+    FORCE_SSL_SINCE_VERSION,
     Parameter,
 )
-from aurora_lab.emulator.controlplane.state.common import major
+from aurora_lab.emulator.controlplane.state.common import major_version
 
 DATA_TYPES: Final[Mapping[str, str]] = {
     "bool": "boolean",
@@ -22,94 +22,101 @@ DATA_TYPES: Final[Mapping[str, str]] = {
     "enum": "string",
     "string": "string",
 }
-DATABASE: Final = "database"
-"""The level of the DB parameter groups of RDS."""
+RDS_LEVEL: Final = "database"
+"""The level of an RDS instance's DB parameter group."""
 
 
-def parameters(catalogue: Catalogue, level: str) -> dict[str, Parameter]:
-    """A family's parameters by name. `level`: Aurora's `cluster` or `instance`, or DATABASE for RDS."""
-    of_rds = level == DATABASE
+def postgresql_parameters(catalogue: ParameterCatalogue, level: str) -> dict[str, Parameter]:
+    """Return a family's parameters by name. `level` is `cluster` or `instance` for Aurora, or RDS_LEVEL."""
+    is_rds = level == RDS_LEVEL
     rows = [
         row
         for row in catalogue.settings
-        if _listed(row) or (of_rds and row["name"].lower() in rds.ALSO_LISTED)
+        if _is_listed_by_aurora(row) or (is_rds and row["name"].lower() in rds.ALSO_LISTED)
     ]
-    known = {item.name: item for item in map(_adapted if of_rds else _from_postgresql, rows)}
-    own = {item.name: item for item in _aurora_own(catalogue) if not of_rds or rds.has(item.name)}
-    both = known | own
-    return {name: both[name] for name in sorted(both) if of_rds or level in both[name].levels}
+    engine_parameters = {
+        item.name: item for item in map(_rds_parameter if is_rds else _aurora_parameter, rows)
+    }
+    aws_parameters = {
+        item.name: item
+        for item in _aurora_additions(catalogue)
+        if not is_rds or rds.has_aws_parameter(item.name)
+    }
+    merged = engine_parameters | aws_parameters
+    return {name: merged[name] for name in sorted(merged) if is_rds or level in merged[name].levels}
 
 
-def _adapted(row: Mapping[str, Any]) -> Parameter:
-    """A parameter of PostgreSQL's, with RDS's differences."""
-    found = _from_postgresql(row)
-    name = found.name
+def _rds_parameter(row: Mapping[str, Any]) -> Parameter:
+    """Convert a row of `pg_settings` to a parameter of RDS for PostgreSQL."""
+    parameter = _aurora_parameter(row)
+    name = parameter.name
     if name in rds.MODIFIABLE or name in rds.NOT_MODIFIABLE:
-        found = replace(found, modifiable=name in rds.MODIFIABLE)
+        parameter = replace(parameter, modifiable=name in rds.MODIFIABLE)
     if name in rds.SYSTEM_DEFAULTS:
-        found = replace(found, value=rds.SYSTEM_DEFAULTS[name], source="system")
+        parameter = replace(parameter, value=rds.SYSTEM_DEFAULTS[name], source="system")
     elif name in rds.WITHOUT_DEFAULT:
-        found = replace(found, value=None, source="engine-default")
+        parameter = replace(parameter, value=None, source="engine-default")
     if (allowed := rds.ALLOWED_VALUES.get(name)) is not None:
-        found = replace(found, allowed=allowed)
-    return found
+        parameter = replace(parameter, allowed=allowed)
+    return parameter
 
 
-def _aurora_own(catalogue: Catalogue) -> list[Parameter]:
-    """Aurora's own parameters, without those that this PostgreSQL has itself."""
+def _aurora_additions(catalogue: ParameterCatalogue) -> list[Parameter]:
+    """Return the parameters that Aurora adds, except those that this PostgreSQL version has itself."""
     settings = {row["name"].lower() for row in catalogue.settings if row["category"] != "Customized Options"}
     return [
         replace(item, value=_aurora_default(item, catalogue))
-        for item in AURORA_OWN
+        for item in AURORA_ADDED_PARAMETERS
         if item.name not in settings
     ]
 
 
-def force_ssl_default(catalogue: Catalogue) -> str:
-    """The default of `rds.force_ssl` (FACTS 3.27)."""
-    return "1" if int(major(catalogue.engine_version)) >= FORCE_SSL_BY_DEFAULT_FROM else "0"
+def force_ssl_default(catalogue: ParameterCatalogue) -> str:
+    """Return the default of `rds.force_ssl` (FACTS 3.27)."""
+    return "1" if int(major_version(catalogue.engine_version)) >= FORCE_SSL_SINCE_VERSION else "0"
 
 
-def _listed(row: Mapping[str, Any]) -> bool:
+def _is_listed_by_aurora(row: Mapping[str, Any]) -> bool:
     name = row["name"].lower()
-    if name in aurora.LISTED_SERVER_LEVEL or name in aurora.LISTED_ALL_THE_SAME:
+    if name in aurora.LISTED_SERVER_LEVEL or name in aurora.LISTED_DESPITE_CATEGORY:
         return True
     return (
         row["context"] in ("user", "superuser")
         and not row["category"].startswith(aurora.UNLISTED_CATEGORIES)
         and name not in aurora.UNLISTED_SESSION_LEVEL
-        and (row["vartype"] != "string" or name in aurora.LISTED_TEXTS)
+        and (row["vartype"] != "string" or name in aurora.LISTED_STRINGS)
     )
 
 
-def _from_postgresql(row: Mapping[str, Any]) -> Parameter:
+def _aurora_parameter(row: Mapping[str, Any]) -> Parameter:
+    """Convert a row of `pg_settings` to a parameter of Aurora PostgreSQL."""
     name = row["name"].lower()
-    one_level = name in aurora.CLUSTER_ONLY or name.startswith(aurora.CLUSTER_ONLY_PREFIXES)
+    cluster_only = name in aurora.CLUSTER_ONLY or name.startswith(aurora.CLUSTER_ONLY_PREFIXES)
     value = aurora.SYSTEM_DEFAULTS.get(name)
     return Parameter(
         name=name,
-        kind="list" if name in aurora.LISTS else DATA_TYPES[row["vartype"]],
+        kind="list" if name in aurora.LIST_PARAMETERS else DATA_TYPES[row["vartype"]],
         static=row["context"] == "postmaster",
         value=value if value is not None else aurora.ENGINE_DEFAULTS.get(name),
         source="engine-default" if value is None else "system",
-        allowed=aurora.ALLOWED_VALUES.get(name) or _allowed(row),
-        modifiable=name not in aurora.NOT_MODIFIABLE and name not in aurora.KEPT_BY_THE_LAB,
-        levels=aurora.CLUSTER if one_level else aurora.BOTH,
+        allowed=aurora.ALLOWED_VALUES.get(name) or _allowed_values(row),
+        modifiable=name not in aurora.NOT_MODIFIABLE and name not in aurora.RESERVED_BY_LAB,
+        levels=aurora.CLUSTER_LEVEL if cluster_only else aurora.BOTH_LEVELS,
         description=f"({row['unit']}) {row['short_desc']}" if row["unit"] else str(row["short_desc"]),
     )
 
 
-def _aurora_default(item: Parameter, catalogue: Catalogue) -> str | None:
+def _aurora_default(item: Parameter, catalogue: ParameterCatalogue) -> str | None:
     if item.name == "rds.force_ssl":
         return force_ssl_default(catalogue)
     if item.name == "rds.extensions":
-        # The template knows which extensions there are: it sets this parameter in every server.
+        # The template sets this parameter in every server, to the extensions that are available.
         rows = [row for row in catalogue.settings if row["name"] == item.name]
         return str(rows[0]["setting"]) if rows else item.value
     return item.value
 
 
-def _allowed(row: Mapping[str, Any]) -> str | None:
+def _allowed_values(row: Mapping[str, Any]) -> str | None:
     if row["vartype"] == "bool":
         return "0,1"
     if row["vartype"] == "enum":

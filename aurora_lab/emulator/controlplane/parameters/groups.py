@@ -1,4 +1,4 @@
-"""Finds a parameter group of either kind, and the present values of its parameters."""
+"""Looks up, creates, modifies and resets DB parameter groups and DB cluster parameter groups."""
 
 from __future__ import annotations
 
@@ -7,54 +7,55 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.engines.known import engine_of_family, engines_with
-from aurora_lab.emulator.controlplane.metadata.engines import offers, versions_in_use
-from aurora_lab.emulator.controlplane.metadata.tags import tags_at_creation
-from aurora_lab.emulator.controlplane.parameters.aurora import ENGINE_DEFAULTS, KEPT_BY_THE_LAB
-from aurora_lab.emulator.controlplane.parameters.catalogue import DATABASE, parameters
-from aurora_lab.emulator.controlplane.parameters.effects import group_values
-from aurora_lab.emulator.controlplane.parameters.mysql.effects import check_together
-from aurora_lab.emulator.controlplane.parameters.mysql.table import parameters as mysql_parameters
+from aurora_lab.emulator.controlplane.engines.registry import engines_with_version, get_engine_by_family
+from aurora_lab.emulator.controlplane.metadata.engines import engine_versions_in_use, offered_engine_versions
+from aurora_lab.emulator.controlplane.metadata.tags import store_initial_tags
+from aurora_lab.emulator.controlplane.parameters.aurora import ENGINE_DEFAULTS, RESERVED_BY_LAB
+from aurora_lab.emulator.controlplane.parameters.catalogue import RDS_LEVEL, postgresql_parameters
+from aurora_lab.emulator.controlplane.parameters.effects import parameter_group_values
+from aurora_lab.emulator.controlplane.parameters.mysql.effects import validate_character_sets
+from aurora_lab.emulator.controlplane.parameters.mysql.table import mysql_parameters
 from aurora_lab.emulator.controlplane.parameters.parameter import Parameter
 from aurora_lab.emulator.controlplane.resources.documents import (
     CLUSTER,
-    CLUSTER_PARAMETERS,
+    CLUSTER_PARAMETER_GROUP,
     INSTANCE,
-    INSTANCE_PARAMETERS,
+    INSTANCE_PARAMETER_GROUP,
     Cluster,
     ParameterGroup,
-    changes_of,
-    members_of,
+    cluster_members,
+    parameter_changes,
 )
 from aurora_lab.emulator.controlplane.resources.shapes import Tag
+from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
 from aurora_lab.emulator.controlplane.state.common import (
     QUOTAS,
-    family,
-    find,
-    identifier,
     invalid_parameter_combination,
     invalid_parameter_value,
-    own_name,
+    parameter_group_family,
+    require_document,
 )
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
 from aurora_lab.emulator.controlplane.store import Document, Kind
 
-MOST_PARAMETERS_A_CALL = 20
-LONGEST_NAME = 255
-KEPT_CHANGES = 20
-"""How many changes of a parameter are kept, for instances that have not rebooted since."""
-DEFAULT = "default."
-"""The prefix of default groups' names."""
-SOURCES = ("user", "system", "engine-default")
-LOWER_CASE = "lower_case_table_names"
+MAX_PARAMETERS_PER_REQUEST = 20
+MAX_NAME_LENGTH = 255
+MAX_CHANGE_HISTORY = 20
+"""The number of changes kept for each parameter, for instances that have not rebooted since."""
+DEFAULT_GROUP_PREFIX = "default."
+PARAMETER_SOURCES = ("user", "system", "engine-default")
+LOWER_CASE_TABLE_NAMES = "lower_case_table_names"
 
 
 @dataclass(frozen=True, slots=True)
-class GroupKind:
+class ParameterGroupKind:
+    """Describes one of the two kinds of parameter group: for clusters or for instances."""
+
     store_kind: Kind[ParameterGroup]
-    """Also AWS's name for the kind, with which the names of its fields begin."""
+    """Also AWS's name for the kind, and the prefix of its field names."""
     level: str
-    """The parameters that the group has, and what uses it: `cluster` or `instance`."""
+    """`cluster` or `instance`. It determines the group's parameters and the resources that can use it."""
     arn_kind: str
     default_description: str
 
@@ -77,90 +78,101 @@ class GroupKind:
         return self.level == "cluster"
 
 
-CLUSTER_GROUP: Final = GroupKind(
-    CLUSTER_PARAMETERS, "cluster", "cluster-pg", "Default cluster parameter group for"
+CLUSTER_GROUP: Final = ParameterGroupKind(
+    CLUSTER_PARAMETER_GROUP, "cluster", "cluster-pg", "Default cluster parameter group for"
 )
-INSTANCE_GROUP: Final = GroupKind(INSTANCE_PARAMETERS, "instance", "pg", "Default parameter group for")
+INSTANCE_GROUP: Final = ParameterGroupKind(
+    INSTANCE_PARAMETER_GROUP, "instance", "pg", "Default parameter group for"
+)
 
 
-def families(kind: GroupKind, versions: Iterable[str]) -> dict[str, str]:
-    """The families of some engine versions, with one version of each. RDS's have no cluster groups."""
+def group_families(kind: ParameterGroupKind, versions: Iterable[str]) -> dict[str, str]:
+    """Map the families of `versions` to one version each. RDS families have no cluster parameter groups."""
     return {
-        family(version, engine.name): version
+        parameter_group_family(version, engine.name): version
         for version in versions
-        for engine in engines_with(version)
-        if engine.of_aurora or not kind.is_cluster
+        for engine in engines_with_version(version)
+        if engine.is_aurora or not kind.is_cluster
     }
 
 
-def check_family(region: RegionState, kind: GroupKind, name: str) -> str:
-    """The family's stored name. Raises InvalidParameterValue if this region cannot run the family."""
-    if name.lower() not in families(kind, _all_versions(region)):
+def normalize_family_name(region: RegionState, kind: ParameterGroupKind, name: str) -> str:
+    """Return the family's stored name. Raises InvalidParameterValue if this region cannot run the family."""
+    if name.lower() not in group_families(kind, _all_versions(region)):
         raise invalid_parameter_value(f"ParameterGroupFamily {name} is not a valid parameter group family")
     return name.lower()
 
 
 def _all_versions(region: RegionState) -> dict[str, None]:
-    return dict.fromkeys(version for _, version in offers(region))
+    return dict.fromkeys(version for _, version in offered_engine_versions(region))
 
 
-def family_parameters(region: RegionState, kind: GroupKind, name: str) -> dict[str, Parameter]:
-    """The parameters of a family's groups. Raises InvalidParameterCombination if its engine is missing."""
-    engine = engine_of_family(name)
-    if engine.options_only:
-        return mysql_parameters(name, kind.level)
-    version = engine.installed(region.engines, name.removeprefix(engine.name))
+def family_parameters(
+    region: RegionState, kind: ParameterGroupKind, family_name: str
+) -> dict[str, Parameter]:
+    """Return a family's parameters by name. Raises InvalidParameterCombination if its engine is not installed."""
+    engine = get_engine_by_family(family_name)
+    if engine.passes_only_user_parameters:
+        return mysql_parameters(family_name, kind.level)
+    version = engine.resolve_and_install(region.engines, family_name.removeprefix(engine.name))
     # An RDS DB instance has no cluster group: its DB parameter group has all parameters.
-    level = kind.level if engine.of_aurora else DATABASE
-    return parameters(region.engines.of(version).catalogue, level)
+    level = kind.level if engine.is_aurora else RDS_LEVEL
+    return postgresql_parameters(region.engines.get_or_install(version).catalogue, level)
 
 
-def groups(region: RegionState, kind: GroupKind) -> list[ParameterGroup]:
-    """Every group of the kind, by name, with the default groups of the engine versions in use."""
-    defaults = [default_group(region, kind, each) for each in families(kind, versions_in_use(region))]
+def list_parameter_groups(region: RegionState, kind: ParameterGroupKind) -> list[ParameterGroup]:
+    """Return all groups of a kind sorted by name, including the default groups of the versions in use."""
+    defaults = [
+        build_default_group(region, kind, family_name)
+        for family_name in group_families(kind, engine_versions_in_use(region))
+    ]
     return sorted([*defaults, *region.store.all(kind.store_kind)], key=kind.name)
 
 
-def default_group(region: RegionState, kind: GroupKind, family_name: str) -> ParameterGroup:
-    """A family's default group, which cannot be changed."""
-    name = f"{DEFAULT}{family_name}"
-    return _group(region, kind, name, family_name, f"{kind.default_description} {family_name}")
+def build_default_group(region: RegionState, kind: ParameterGroupKind, family_name: str) -> ParameterGroup:
+    """Return the document of a family's default group, which cannot be modified."""
+    name = f"{DEFAULT_GROUP_PREFIX}{family_name}"
+    return _build_group(region, kind, name, family_name, f"{kind.default_description} {family_name}")
 
 
-def _group(
-    region: RegionState, kind: GroupKind, name: str, family_name: str, description: str
+def _build_group(
+    region: RegionState, kind: ParameterGroupKind, name: str, family_name: str, description: str
 ) -> ParameterGroup:
-    named: Any = {kind.name_field: name, kind.arn_field: region.arn(kind.arn_kind, name)}
+    identity: Any = {kind.name_field: name, kind.arn_field: region.arn(kind.arn_kind, name)}
     group: ParameterGroup = {"DBParameterGroupFamily": family_name, "Description": description}
-    group.update(named)
+    group.update(identity)
     return group
 
 
-def is_default(name: str) -> bool:
-    """Whether a name is a default group's: users cannot create groups with such names."""
-    return name.lower().startswith(DEFAULT)
+def is_default_group(name: str) -> bool:
+    """Return whether a name has the prefix of default groups, which users can't use."""
+    return name.lower().startswith(DEFAULT_GROUP_PREFIX)
 
 
-def find_group(region: RegionState, kind: GroupKind, name: str) -> ParameterGroup:
-    """The group `name`, which may be a default group. Raises DBParameterGroupNotFound."""
-    plain = own_name(region, kind.arn_kind, name)
-    if is_default(plain) and plain.removeprefix(DEFAULT) in families(kind, _all_versions(region)):
-        return default_group(region, kind, plain.removeprefix(DEFAULT))
+def get_parameter_group(region: RegionState, kind: ParameterGroupKind, name: str) -> ParameterGroup:
+    """Return a custom or default group by name or ARN. Raises DBParameterGroupNotFound."""
+    group_name = resolve_resource_name(region, kind.arn_kind, name)
+    if is_default_group(group_name) and group_name.removeprefix(DEFAULT_GROUP_PREFIX) in group_families(
+        kind, _all_versions(region)
+    ):
+        return build_default_group(region, kind, group_name.removeprefix(DEFAULT_GROUP_PREFIX))
     message = f"{kind.store_kind} not found: {name}"
-    return find(region.store, kind.store_kind, plain, "DBParameterGroupNotFoundFault", message)
+    return require_document(
+        region.store, kind.store_kind, group_name, "DBParameterGroupNotFoundFault", message
+    )
 
 
-def find_own_group(region: RegionState, kind: GroupKind, name: str) -> ParameterGroup:
-    """A group that a user made. Raises DBParameterGroupNotFound, InvalidParameterValue for a default group."""
-    document = find_group(region, kind, name)
-    if is_default(kind.name(document)):
+def get_custom_group(region: RegionState, kind: ParameterGroupKind, name: str) -> ParameterGroup:
+    """Return a user-created group. Raises DBParameterGroupNotFound, or InvalidParameterValue for a default group."""
+    document = get_parameter_group(region, kind, name)
+    if is_default_group(kind.name(document)):
         raise invalid_parameter_value("Cannot modify a default parameter group.")
     return document
 
 
-def create_group(
+def create_parameter_group(
     region: RegionState,
-    kind: GroupKind,
+    kind: ParameterGroupKind,
     name: str,
     description: str,
     *,
@@ -170,24 +182,25 @@ def create_group(
 ) -> ParameterGroup:
     if not description.strip():
         raise invalid_parameter_value("The parameter Description must be provided and must not be blank.")
-    stored = identifier(name, kind.name_field, LONGEST_NAME)
+    stored_name = normalize_identifier(name, kind.name_field, MAX_NAME_LENGTH)
     with region.store.transaction():
-        if region.store.get(kind.store_kind, stored) is not None:
-            raise aws_error("DBParameterGroupAlreadyExistsFault", f"Parameter group {stored} already exists")
+        if region.store.get(kind.store_kind, stored_name) is not None:
+            raise aws_error(
+                "DBParameterGroupAlreadyExistsFault", f"Parameter group {stored_name} already exists"
+            )
         if len(region.store.all(kind.store_kind)) >= QUOTAS["DBParameterGroups"]:
             raise aws_error(
                 "DBParameterGroupQuotaExceededFault",
                 f"Cannot have more than {QUOTAS['DBParameterGroups']} parameter groups.",
             )
-        document = _group(region, kind, stored, family_name, description)
+        document = _build_group(region, kind, stored_name, family_name, description)
         document["_lab"] = {"changes": changes}
-        region.store.put(kind.store_kind, stored, document)
-        tags_at_creation(region, kind.arn(document), tags)
+        region.store.put(kind.store_kind, stored_name, document)
+        store_initial_tags(region, kind.arn(document), tags)
     return document
 
 
-def is_used(region: RegionState, kind: GroupKind, name: str) -> bool:
-    """Whether any cluster or instance uses the group."""
+def is_group_in_use(region: RegionState, kind: ParameterGroupKind, name: str) -> bool:
     if kind.is_cluster:
         return any(item["DBClusterParameterGroup"] == name for item in region.store.all(CLUSTER))
     return any(
@@ -197,105 +210,113 @@ def is_used(region: RegionState, kind: GroupKind, name: str) -> bool:
     )
 
 
-def parameter_shapes(region: RegionState, kind: GroupKind, document: ParameterGroup) -> list[Document]:
-    """Every parameter of a group in the API's format, with the user's values."""
-    values = group_values(region.store, kind.store_kind, kind.name(document), None)
-    changes = changes_of(document)
-    shapes = []
-    for name, parameter in _known(region, kind, document).items():
-        shape = parameter.shape(cluster=kind.is_cluster)
+def format_group_parameters(
+    region: RegionState, kind: ParameterGroupKind, document: ParameterGroup
+) -> list[Document]:
+    """Return every parameter of a group in the API's format, with the user's values."""
+    values = parameter_group_values(region.store, kind.store_kind, kind.name(document), None)
+    changes = parameter_changes(document)
+    responses = []
+    for name, parameter in _parameter_definitions(region, kind, document).items():
+        response = parameter.to_response(cluster=kind.is_cluster)
         if name in values:
-            shape |= {
+            response |= {
                 "ParameterValue": values[name],
                 "Source": "user",
                 "ApplyMethod": changes[name][-1]["method"],
             }
-        shapes.append(shape)
-    return shapes
+        responses.append(response)
+    return responses
 
 
-def modify(region: RegionState, kind: GroupKind, name: str, asked: Sequence[Mapping[str, Any]]) -> Document:
-    """Give parameters new values. Returns the operation's answer, the group's name."""
-    document = find_group(region, kind, name)
-    known = _check_names(_known(region, kind, document), asked)
-    if not asked:
+def modify_parameters(
+    region: RegionState, kind: ParameterGroupKind, name: str, requested: Sequence[Mapping[str, Any]]
+) -> Document:
+    """Validate and store new parameter values. Return the API response, which names the group."""
+    document = get_parameter_group(region, kind, name)
+    definitions = _require_modifiable(_parameter_definitions(region, kind, document), requested)
+    if not requested:
         raise invalid_parameter_value("The parameter Parameters must be provided and must not be empty.")
-    for item in asked:
+    for item in requested:
         if not item.get("ParameterValue"):
             raise invalid_parameter_value(
                 f"The parameter {item['ParameterName']} must have a ParameterValue."
             )
-        known[item["ParameterName"]].check(item["ParameterValue"])
-    values = group_values(region.store, kind.store_kind, kind.name(document), None)
-    values |= {item["ParameterName"]: item["ParameterValue"] for item in asked}
-    if engine_of_family(document["DBParameterGroupFamily"]).options_only:
-        check_together(values)
+        definitions[item["ParameterName"]].validate_value(item["ParameterValue"])
+    values = parameter_group_values(region.store, kind.store_kind, kind.name(document), None)
+    values |= {item["ParameterName"]: item["ParameterValue"] for item in requested}
+    if get_engine_by_family(document["DBParameterGroupFamily"]).passes_only_user_parameters:
+        validate_character_sets(values)
     else:
-        _check_protocols(values)
-    wanted = {item["ParameterName"]: (item["ParameterValue"], _method(item)) for item in asked}
-    return _change(region, kind, name, wanted)
+        _validate_tls_versions(values)
+    changes = {item["ParameterName"]: (item["ParameterValue"], _get_apply_method(item)) for item in requested}
+    return _store_changes(region, kind, name, changes)
 
 
-def reset(
+def reset_parameters(
     region: RegionState,
-    kind: GroupKind,
+    kind: ParameterGroupKind,
     name: str,
-    everything: bool | None,
-    asked: Sequence[Mapping[str, Any]] | None,
+    reset_all: bool | None,
+    requested: Sequence[Mapping[str, Any]] | None,
 ) -> Document:
-    """Remove the user's values for the named parameters, or for all. Raises the same errors as `modify`."""
-    document = find_own_group(region, kind, name)
-    if asked and everything:
+    """Remove the user's values for the named parameters, or for all. Raises the same as `modify_parameters`."""
+    document = get_custom_group(region, kind, name)
+    if requested and reset_all:
         raise invalid_parameter_combination("ResetAllParameters and Parameters cannot be specified together.")
-    if asked:
-        _check_names(_known(region, kind, document), asked)
-        wanted = {item["ParameterName"]: (None, _method(item)) for item in asked}
-    elif everything is False or (everything is None and kind.is_cluster):
+    if requested:
+        _require_modifiable(_parameter_definitions(region, kind, document), requested)
+        changes = {item["ParameterName"]: (None, _get_apply_method(item)) for item in requested}
+    elif reset_all is False or (reset_all is None and kind.is_cluster):
         raise invalid_parameter_combination(
             "Either ResetAllParameters or a list of Parameters must be specified."
         )
     else:
-        # A dynamic parameter takes its default back at once, a static one at the next reboot (API).
-        known = _known(region, kind, document)
-        wanted = {
-            item: (None, "pending-reboot" if known[item].static else "immediate")
+        # A dynamic parameter returns to its default immediately, a static one at the next reboot (API).
+        definitions = _parameter_definitions(region, kind, document)
+        changes = {
+            item: (None, "pending-reboot" if definitions[item].static else "immediate")
             for item in document["_lab"]["changes"]
-            if item in known
+            if item in definitions
         }
-    return _change(region, kind, name, wanted)
+    return _store_changes(region, kind, name, changes)
 
 
-def _known(region: RegionState, kind: GroupKind, document: ParameterGroup) -> dict[str, Parameter]:
+def _parameter_definitions(
+    region: RegionState, kind: ParameterGroupKind, document: ParameterGroup
+) -> dict[str, Parameter]:
     return family_parameters(region, kind, document["DBParameterGroupFamily"])
 
 
-def _check_names(known: dict[str, Parameter], asked: Sequence[Mapping[str, Any]]) -> dict[str, Parameter]:
-    if len(asked) > MOST_PARAMETERS_A_CALL:
+def _require_modifiable(
+    definitions: dict[str, Parameter], requested: Sequence[Mapping[str, Any]]
+) -> dict[str, Parameter]:
+    if len(requested) > MAX_PARAMETERS_PER_REQUEST:
         raise invalid_parameter_value(
-            f"At most {MOST_PARAMETERS_A_CALL} parameters can be modified in one request, not {len(asked)}."
+            f"At most {MAX_PARAMETERS_PER_REQUEST} parameters can be modified in one request, not {len(requested)}."
         )
-    for item in asked:
+    for item in requested:
         name = item.get("ParameterName")
         if not name:
             raise invalid_parameter_value(
                 "The parameter ParameterName must be provided and must not be blank."
             )
-        if name not in known:
+        if name not in definitions:
             raise invalid_parameter_value(f"Could not find parameter with name: {name}")
-        if name in KEPT_BY_THE_LAB:
+        if name in RESERVED_BY_LAB:
             raise invalid_parameter_value(
-                f"The parameter {name} cannot be modified. AWS lets you; here the region's own replication and "
-                "endpoints stand on it."
+                f"The parameter {name} cannot be modified. AWS allows it, but the region's own replication and "
+                "endpoints depend on it."
             )
-        if not known[name].modifiable:
+        if not definitions[name].modifiable:
             raise invalid_parameter_value(f"The parameter {name} cannot be modified.")
-        if known[name].static and _method(item) == "immediate":
+        if definitions[name].static and _get_apply_method(item) == "immediate":
             raise invalid_parameter_combination("cannot use immediate apply method for static parameter")
-    return known
+    return definitions
 
 
-def _check_protocols(values: Mapping[str, str]) -> None:
-    """Servers don't start with a lowest TLS version above the highest. Raises InvalidParameterCombination."""
+def _validate_tls_versions(values: Mapping[str, str]) -> None:
+    """Raise InvalidParameterCombination if the minimum TLS version exceeds the maximum: no server would start."""
     low, high = (values.get(f"ssl_{end}_protocol_version", "") for end in ("min", "max"))
     if high and (low or ENGINE_DEFAULTS["ssl_min_protocol_version"]).lower() > high.lower():
         raise invalid_parameter_combination(
@@ -304,18 +325,24 @@ def _check_protocols(values: Mapping[str, str]) -> None:
         )
 
 
-def check_case_stays(region: RegionState, cluster: Cluster, wanted: str | None) -> None:
-    """MySQL settles `lower_case_table_names` at its first start. Raises InvalidParameterCombination."""
+def require_same_table_name_case(region: RegionState, cluster: Cluster, new_value: str | None) -> None:
+    """Raise InvalidParameterCombination if `lower_case_table_names` would change in a cluster with instances.
+
+    MySQL fixes this setting at its first start.
+    """
     name, group = cluster["DBClusterIdentifier"], cluster["DBClusterParameterGroup"]
-    has = group_values(region.store, CLUSTER_PARAMETERS, group, None).get(LOWER_CASE, "0")
-    if (wanted or "0") != has and members_of(region.store, name):
+    current = parameter_group_values(region.store, CLUSTER_PARAMETER_GROUP, group, None).get(
+        LOWER_CASE_TABLE_NAMES, "0"
+    )
+    if (new_value or "0") != current and cluster_members(region.store, name):
         raise invalid_parameter_combination(
-            f"The parameter value for {LOWER_CASE} can't be changed for the DB cluster {name}, which has {has}. "
+            f"The parameter value for {LOWER_CASE_TABLE_NAMES} can't be changed for the DB cluster {name}, "
+            f"which has {current}. "
             "Set it in the group of a new cluster, before you create its first instance."
         )
 
 
-def _method(item: Mapping[str, Any]) -> str:
+def _get_apply_method(item: Mapping[str, Any]) -> str:
     if item.get("ApplyMethod") is None:
         raise invalid_parameter_value(
             f"The parameter ApplyMethod of {item['ParameterName']} must be provided."
@@ -323,20 +350,20 @@ def _method(item: Mapping[str, Any]) -> str:
     return str(item["ApplyMethod"])
 
 
-def _change(
-    region: RegionState, kind: GroupKind, name: str, wanted: Mapping[str, tuple[str | None, str]]
+def _store_changes(
+    region: RegionState, kind: ParameterGroupKind, name: str, changes: Mapping[str, tuple[str | None, str]]
 ) -> Document:
     with region.store.transaction():
-        document = find_own_group(region, kind, name)
-        if LOWER_CASE in wanted:
+        document = get_custom_group(region, kind, name)
+        if LOWER_CASE_TABLE_NAMES in changes:
             for cluster in region.store.all(CLUSTER):
                 if cluster["DBClusterParameterGroup"] == kind.name(document):
-                    check_case_stays(region, cluster, wanted[LOWER_CASE][0])
-        for parameter, (value, method) in wanted.items():
+                    require_same_table_name_case(region, cluster, changes[LOWER_CASE_TABLE_NAMES][0])
+        for parameter, (value, method) in changes.items():
             change = {"value": value, "method": method, "at": region.now()}
-            before = document["_lab"]["changes"].pop(parameter, [])
+            previous = document["_lab"]["changes"].pop(parameter, [])
             # An immediate change makes the earlier ones irrelevant.
-            history = [change] if method == "immediate" else [*before, change][-KEPT_CHANGES:]
+            history = [change] if method == "immediate" else [*previous, change][-MAX_CHANGE_HISTORY:]
             if any(item["value"] is not None for item in history):
                 document["_lab"]["changes"][parameter] = history
         region.store.put(kind.store_kind, kind.name(document), document)

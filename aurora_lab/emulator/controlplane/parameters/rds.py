@@ -1,7 +1,7 @@
-"""How the parameters of RDS for PostgreSQL differ from Aurora's: `rds.toml`.
+"""Loads `rds.toml`, which describes how the parameters of RDS for PostgreSQL differ from Aurora's.
 
-An RDS DB instance has no cluster, so its DB parameter group has all parameters. It also writes to its own
-disk, so it has the parameters for checkpoints and log that Aurora's storage makes useless.
+An RDS instance has no cluster, so its DB parameter group has all parameters. It writes to its own disk, so it also
+has the checkpoint and WAL parameters that Aurora's storage makes unnecessary.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ _TABLES: Final[Mapping[str, Any]] = tomllib.loads(
 )
 
 ALSO_LISTED: Final = frozenset[str](_TABLES["also_listed"])
-AURORAS_OWN: Final = frozenset[str](_TABLES["auroras_own"])
+AURORA_ONLY: Final = frozenset[str](_TABLES["auroras_own"])
 NOT_MODIFIABLE: Final = frozenset[str](_TABLES["not_modifiable"])
 MODIFIABLE: Final = frozenset[str](_TABLES["modifiable"])
 WITHOUT_DEFAULT: Final = frozenset[str](_TABLES["without_default"])
@@ -26,6 +26,6 @@ SYSTEM_DEFAULTS: Final[Mapping[str, str]] = MappingProxyType(_TABLES["system_def
 ALLOWED_VALUES: Final[Mapping[str, str]] = MappingProxyType(_TABLES["allowed_values"])
 
 
-def has(name: str) -> bool:
-    """Whether RDS has a parameter that is AWS's own."""
-    return name not in AURORAS_OWN and not name.startswith("apg_")
+def has_aws_parameter(name: str) -> bool:
+    """Return whether one of the parameters that AWS adds to PostgreSQL also exists on RDS."""
+    return name not in AURORA_ONLY and not name.startswith("apg_")

@@ -1,473 +1,254 @@
-"""The connections from a proxy to its databases, which it lends to clients."""
+"""A proxy's pool of database connections, which clients borrow for one transaction at a time."""
 
 from __future__ import annotations
 
 import random
-import socket
-import ssl
-import struct
 from asyncio import AbstractEventLoop
-from collections import Counter, OrderedDict, deque
+from collections import Counter, deque
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future
-from contextlib import suppress
 from dataclasses import dataclass, field
 from time import monotonic
-from typing import Protocol
 
-from aurora_lab.emulator.controlplane.pgwire.login import CONNECT_TIMEOUT_SECONDS, open_session
-from aurora_lab.emulator.controlplane.pgwire.messages import (
-    MAX_MESSAGE_BYTES,
-    ClosedError,
-    RefusedError,
-    encode_cstring,
-    read_data_rows,
-)
+from aurora_lab.emulator.controlplane.pgwire.login import CONNECT_TIMEOUT_SECONDS
+from aurora_lab.emulator.controlplane.pgwire.messages import RefusedError
+from aurora_lab.emulator.controlplane.proxies.connection import PooledConnection, PoolKey
 from aurora_lab.emulator.dataplane.connections import Address
 
 RETRY_SECONDS = 0.05
-"""The time between two tries while the database is unavailable."""
-PATIENCE_SECONDS = 0.2
-"""A connection goes to the next client with the same login, unless another client has waited this long."""
-STARTING = frozenset({"57P03", "57P01"})
+"""The time between two connection attempts while the database is unavailable."""
+MAX_BYPASS_SECONDS = 0.2
+"""A released connection goes to the next client with the same login, unless another client has waited this long."""
+TRANSIENT_SQLSTATES = frozenset({"57P03", "57P01"})
 """The error codes of a server that is starting or stopping."""
 
 
 @dataclass(frozen=True, slots=True)
-class Limits:
-    """A target group's settings for its connections."""
+class PoolConfig:
+    """The connection pool settings of a target group."""
 
-    most: int
-    most_idle: int
-    borrow_seconds: float
+    max_connections: int
+    max_idle_connections: int
+    borrow_timeout_seconds: float
     """In real seconds."""
-    first_query: str
+    init_query: str
 
 
 @dataclass(slots=True)
-class Counters:
-    """The values for CloudWatch since the last time."""
+class PoolMetrics:
+    """The values collected since the last CloudWatch sample."""
 
     queries: int = 0
-    borrowed: deque[float] = field(default_factory=lambda: deque(maxlen=1000))
-    """How long clients waited for a connection, in seconds."""
+    borrow_latencies: deque[float] = field(default_factory=lambda: deque(maxlen=1000))
+    """The seconds that each client waited for a connection."""
 
 
 @dataclass(eq=False, slots=True)
-class Waiter:
-    """A client that waits for a connection."""
+class BorrowRequest:
+    """A client's queued request for a connection."""
 
-    login: Login
-    take: Callable[[Server], None]
-    refuse: Callable[[RefusedError], None]
-    since: float
+    login: PoolKey
+    on_connection: Callable[[PooledConnection], None]
+    on_error: Callable[[RefusedError], None]
+    requested_at: float
 
 
-class Pool:
-    """Its methods are for the loop's thread; any thread may read its numbers.
+class ConnectionPool:
+    """One proxy's database connections. Call the methods on the event loop; any thread may read the counts.
 
-    `find(read_only)` returns the addresses of usable servers, `limits()` the present limits.
+    `get_addresses(read_only)` returns the addresses of usable servers, and `get_config()` the current settings.
     """
 
     def __init__(
         self,
         loop: AbstractEventLoop,
-        find: Callable[[bool], Sequence[Address]],
-        limits: Callable[[], Limits],
+        get_addresses: Callable[[bool], Sequence[Address]],
+        get_config: Callable[[], PoolConfig],
     ) -> None:
-        self.loop, self._find, self._limits = loop, find, limits
-        self._idle: list[Server] = []
-        self._waiting: deque[Waiter] = deque()
-        self._connecting: Counter[Login] = Counter()
-        self._looks_again = False
-        self._trouble = ""
-        self.open = 0
-        """The number of connections."""
-        self.pinned = 0
-        self.counters = Counters()
+        self.loop, self._get_addresses, self._get_config = loop, get_addresses, get_config
+        self._idle: list[PooledConnection] = []
+        self._queue: deque[BorrowRequest] = deque()
+        self._connecting: Counter[PoolKey] = Counter()
+        self._is_retry_scheduled = False
+        self._last_failure = ""
+        self.open_count = 0
+        """The number of connections, including those that are being opened."""
+        self.pinned_count = 0
+        self.metrics = PoolMetrics()
 
     @property
-    def lent(self) -> int:
-        return self.open - len(self._idle)
+    def borrowed_count(self) -> int:
+        return self.open_count - len(self._idle)
 
     def borrow(
-        self, login: Login, take: Callable[[Server], None], refuse: Callable[[RefusedError], None]
-    ) -> Waiter | None:
-        """Lend a connection for a transaction, now or later; returns the Waiter if later.
+        self,
+        login: PoolKey,
+        on_connection: Callable[[PooledConnection], None],
+        on_error: Callable[[RefusedError], None],
+    ) -> BorrowRequest | None:
+        """Pass a connection to `on_connection`. Return None if one was idle, and otherwise the queued request.
 
-        `refuse` is called instead if the database refuses the login, or no connection is free in time.
+        `on_error` is called instead if the database rejects the login, or no connection becomes free in time.
         """
-        if not self._waiting and (server := self._idle_for(login)) is not None:
-            self.counters.borrowed.append(0.0)
-            take(server)
+        if not self._queue and (server := self._pop_idle(login)) is not None:
+            self.metrics.borrow_latencies.append(0.0)
+            on_connection(server)
             return None
-        waiter = Waiter(login, take, refuse, monotonic())
-        self._waiting.append(waiter)
-        if self._idle or self.open < self._limits().most:
-            self._connect()
-        self._look_later()
-        return waiter
+        request = BorrowRequest(login, on_connection, on_error, monotonic())
+        self._queue.append(request)
+        if self._idle or self.open_count < self._get_config().max_connections:
+            self._open_needed_connections()
+        self._schedule_retry()
+        return request
 
-    def parameters(self, login: Login) -> list[bytes]:
-        """The parameters that the database reports after a login. Waits, so not for the loop's thread.
+    def fetch_server_parameters(self, login: PoolKey) -> list[bytes]:
+        """Return the ParameterStatus messages that the database sends after a login. Raises RefusedError.
 
-        Raises RefusedError.
+        This blocks, so don't call it on the event loop.
         """
-        found: Future[list[bytes]] = Future()
+        result: Future[list[bytes]] = Future()
 
-        def take(server: Server) -> None:
-            found.set_result(server.parameters)
-            self.give_back(server)
+        def on_connection(server: PooledConnection) -> None:
+            result.set_result(server.parameters)
+            self.release(server)
 
-        self.loop.call_soon_threadsafe(self.borrow, login, take, found.set_exception)
-        return found.result(self._limits().borrow_seconds + CONNECT_TIMEOUT_SECONDS)
+        self.loop.call_soon_threadsafe(self.borrow, login, on_connection, result.set_exception)
+        return result.result(self._get_config().borrow_timeout_seconds + CONNECT_TIMEOUT_SECONDS)
 
-    def give_up(self, waiter: Waiter) -> None:
-        if waiter in self._waiting:
-            self._waiting.remove(waiter)
+    def cancel_borrow(self, request: BorrowRequest) -> None:
+        if request in self._queue:
+            self._queue.remove(request)
 
-    def give_back(self, server: Server) -> None:
-        """Lend a connection to the next client, or keep it."""
-        limits = self._limits()
-        if self.open > limits.most or not self._fits(server, limits):
-            self.drop(server)
+    def release(self, server: PooledConnection) -> None:
+        """Return a connection to the pool: pass it to a waiting client, keep it idle, or close it."""
+        config = self._get_config()
+        if self.open_count > config.max_connections or not self._is_reusable(server, config):
+            self.discard(server)
             return
-        if self._waiting:
+        if self._queue:
             now = monotonic()
-            waiter = self._waiting[0]
-            if waiter.login != server.login and now - waiter.since < PATIENCE_SECONDS:
-                waiter = next((each for each in self._waiting if each.login == server.login), waiter)
-            if waiter.login == server.login:
-                self._waiting.remove(waiter)
-                self.counters.borrowed.append(now - waiter.since)
-                waiter.take(server)
+            request = self._queue[0]
+            if request.login != server.login and now - request.requested_at < MAX_BYPASS_SECONDS:
+                request = next((queued for queued in self._queue if queued.login == server.login), request)
+            if request.login == server.login:
+                self._queue.remove(request)
+                self.metrics.borrow_latencies.append(now - request.requested_at)
+                request.on_connection(server)
                 return
-        if len(self._idle) < max(1, limits.most_idle):
-            server.used = monotonic()
+        if len(self._idle) < max(1, config.max_idle_connections):
+            server.last_used = monotonic()
             self._idle.append(server)
-            if self._waiting:
-                self._connect()
+            if self._queue:
+                self._open_needed_connections()
         else:
-            self.drop(server)
+            self.discard(server)
 
-    def drop(self, server: Server) -> None:
-        """Close a connection; a client may wait for its place."""
+    def discard(self, server: PooledConnection) -> None:
+        """Close a connection, which makes room for a waiting client."""
         if server in self._idle:
             self._idle.remove(server)
         server.close()
-        self.open -= 1
-        if self._waiting:
-            self._connect()
+        self.open_count -= 1
+        if self._queue:
+            self._open_needed_connections()
 
-    def tidy(self, idle_seconds: float) -> None:
-        """Close connections that have been unused for a while, or whose server has another role now."""
+    def close_stale_connections(self, idle_seconds: float) -> None:
+        """Close idle connections that have been unused for `idle_seconds`, or whose server has changed roles."""
         if not self._idle:
-            return  # `_find` would wake paused servers.
-        limits = self._limits()
-        for each in tuple(self._idle):
-            if monotonic() - each.used > idle_seconds or not self._fits(each, limits):
-                self.drop(each)
+            return  # `_get_addresses` would resume paused servers.
+        config = self._get_config()
+        for server in tuple(self._idle):
+            if monotonic() - server.last_used > idle_seconds or not self._is_reusable(server, config):
+                self.discard(server)
 
     def close(self) -> None:
-        """Close idle connections; the others are closed when they are returned."""
-        for each in tuple(self._idle):
-            self.drop(each)
+        """Close the idle connections. The others are closed when they are released."""
+        for server in tuple(self._idle):
+            self.discard(server)
 
-    def _fits(self, server: Server, limits: Limits) -> bool:
-        return server.first_query == limits.first_query and server.address in self._find(
+    def _is_reusable(self, server: PooledConnection, config: PoolConfig) -> bool:
+        return server.init_query == config.init_query and server.address in self._get_addresses(
             server.login.read_only
         )
 
-    def _idle_for(self, login: Login) -> Server | None:
+    def _pop_idle(self, login: PoolKey) -> PooledConnection | None:
         for server in reversed(self._idle):
             if server.login == login:
-                if self._fits(server, self._limits()):
+                if self._is_reusable(server, self._get_config()):
                     self._idle.remove(server)
                     return server
-                self.drop(server)
-                return self._idle_for(login)
+                self.discard(server)
+                return self._pop_idle(login)
         return None
 
-    def _connect(self) -> None:
-        """Start a connection for each login that clients wait for, if there is room.
+    def _open_needed_connections(self) -> None:
+        """Start opening a connection for each login that clients are waiting for, if the pool has room.
 
-        Only one for each: meanwhile others are returned, and most waiting clients need no new one.
+        One at a time for each login is enough, because most waiting clients get a released connection in the
+        meantime.
         """
-        limits = self._limits()
-        for login in dict.fromkeys(each.login for each in self._waiting):
-            addresses = self._find(login.read_only)
+        config = self._get_config()
+        for login in dict.fromkeys(queued.login for queued in self._queue):
+            addresses = self._get_addresses(login.read_only)
             if not addresses:
-                self._trouble = "no database is available"
+                self._last_failure = "no database is available"
                 continue
             if self._connecting[login]:
                 continue
-            if self.open >= limits.most and self._idle:
+            if self.open_count >= config.max_connections and self._idle:
                 self._idle.pop(0).close()
-                self.open -= 1
-            if self.open >= limits.most:
+                self.open_count -= 1
+            if self.open_count >= config.max_connections:
                 return
-            self.open += 1
+            self.open_count += 1
             self._connecting[login] += 1
             address = random.choice(addresses)
-            self.loop.run_in_executor(None, self._sign_in, login, address, limits.first_query)
+            self.loop.run_in_executor(None, self._open_connection, login, address, config.init_query)
 
-    def _sign_in(self, login: Login, address: Address, first_query: str) -> None:
-        """Runs in a thread of its own."""
-        found: Server | Exception
+    def _open_connection(self, login: PoolKey, address: Address, init_query: str) -> None:
+        """Open a connection and report the result to the event loop. Runs in an executor thread."""
+        result: PooledConnection | Exception
         try:
-            found = Server(login, address, first_query)
+            result = PooledConnection(login, address, init_query)
         except Exception as error:
-            # Report every error: until then, no other connection is started for this login.
-            found = error
-        self.loop.call_soon_threadsafe(self._signed_in, login, found)
+            # Every error must be reported, or no other connection would ever be opened for this login.
+            result = error
+        self.loop.call_soon_threadsafe(self._on_connect_result, login, result)
 
-    def _signed_in(self, login: Login, found: Server | Exception) -> None:
+    def _on_connect_result(self, login: PoolKey, result: PooledConnection | Exception) -> None:
         self._connecting[login] -= 1
-        if isinstance(found, Server):
-            self._trouble = ""
-            found.join(self.loop, self.drop)
-            self.give_back(found)
-            if self._waiting:
-                self._connect()
+        if isinstance(result, PooledConnection):
+            self._last_failure = ""
+            result.attach(self.loop, self.discard)
+            self.release(result)
+            if self._queue:
+                self._open_needed_connections()
             return
-        self.open -= 1
-        self._trouble = str(found) or "the database doesn't answer"
-        if isinstance(found, RefusedError) and found.sqlstate not in STARTING:
-            said = f"Request returned an error: {found.message}"
-            refused = RefusedError(found.sqlstate, said, found.hint, found.detail)
-            for waiter in [each for each in self._waiting if each.login == login]:
-                self._waiting.remove(waiter)
-                waiter.refuse(refused)
+        self.open_count -= 1
+        self._last_failure = str(result) or "the database doesn't answer"
+        if isinstance(result, RefusedError) and result.sqlstate not in TRANSIENT_SQLSTATES:
+            message = f"Request returned an error: {result.message}"
+            error = RefusedError(result.sqlstate, message, result.hint, result.detail)
+            for request in [queued for queued in self._queue if queued.login == login]:
+                self._queue.remove(request)
+                request.on_error(error)
 
-    def _look_later(self) -> None:
-        if self._waiting and not self._looks_again:
-            self._looks_again = True
-            self.loop.call_later(RETRY_SECONDS, self._look)
+    def _schedule_retry(self) -> None:
+        if self._queue and not self._is_retry_scheduled:
+            self._is_retry_scheduled = True
+            self.loop.call_later(RETRY_SECONDS, self._expire_and_retry)
 
-    def _look(self) -> None:
-        """Refuse clients that have waited for too long, and try again for the others."""
-        self._looks_again = False
-        until = monotonic() - self._limits().borrow_seconds
-        while self._waiting and self._waiting[0].since <= until:
-            trouble = self._trouble or "all connections are in use"
-            self._waiting.popleft().refuse(
+    def _expire_and_retry(self) -> None:
+        """Fail the requests that have timed out, and try again to connect for the others."""
+        self._is_retry_scheduled = False
+        cutoff = monotonic() - self._get_config().borrow_timeout_seconds
+        while self._queue and self._queue[0].requested_at <= cutoff:
+            reason = self._last_failure or "all connections are in use"
+            self._queue.popleft().on_error(
                 RefusedError(
-                    "53300", "Timed-out waiting to acquire database connection", f"At the end: {trouble}."
+                    "53300", "Timed-out waiting to acquire database connection", f"Last cause: {reason}."
                 )
             )
-        if self._waiting:
-            self._connect()
-        self._look_later()
-
-
-# A connection on the proxies' event loop, with a buffer for data that the other side doesn't accept yet.
-
-HEAD = struct.Struct("!BI")
-"""A message's kind and length; the length counts itself."""
-RECORD = 16 * 1024
-"""The longest TLS record in bytes: OpenSSL returns no more at a time."""
-MOST_WAITING = 1 << 20
-"""The most bytes that wait for a slow reader; until it catches up, their sender is not read."""
-_NOT_NOW = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
-
-
-class Link:
-    """All methods are for the loop's thread. None of them blocks."""
-
-    def __init__(
-        self,
-        loop: AbstractEventLoop,
-        connection: socket.socket,
-        heard: Callable[[], None],
-        early: bytes = b"",
-    ) -> None:
-        """`heard` is called when there is data to `receive`; `early` has arrived before."""
-        connection.setblocking(False)
-        self._loop, self._connection, self._heard = loop, connection, heard
-        self._fd = connection.fileno()
-        self._kept = bytearray(early)
-        self._needed = 0
-        self._out = bytearray()
-        self.sender: Link | None = None
-        """The link whose data is sent here."""
-        self._listens = False
-        self.listen()
-
-    def receive(self) -> bytes:
-        """The data so far, which begins with a message; empty while a message that was kept is incomplete.
-
-        Return an incomplete message with `keep`. Raises ClosedError, OSError.
-        """
-        try:
-            piece = self._connection.recv(RECORD)
-        except _NOT_NOW:
-            return b""
-        if not piece:
-            raise ClosedError
-        if not self._kept:
-            return piece
-        self._kept += piece
-        return self.early() if len(self._kept) >= self._needed else b""
-
-    def early(self) -> bytes:
-        """Return and forget the data that was kept."""
-        found = bytes(self._kept)
-        self._kept.clear()
-        return found
-
-    def keep(self, rest: bytes) -> None:
-        """Keep the beginning of a message until the rest arrives. Raises ClosedError for anything else."""
-        self._needed = HEAD.size
-        if len(rest) >= HEAD.size:
-            length = HEAD.unpack_from(rest)[1]
-            if not 4 <= length <= MAX_MESSAGE_BYTES:
-                raise ClosedError
-            self._needed = 1 + length
-        self._kept += rest
-
-    def send(self, data: bytes | bytearray) -> None:
-        """Send as much as possible now, and the rest later. Raises OSError."""
-        if not self._out and len(data) <= RECORD:
-            try:
-                sent = self._connection.send(data)
-                if sent == len(data):
-                    return
-                data = data[sent:]
-            except _NOT_NOW:
-                pass
-        if not self._out:
-            self._loop.add_writer(self._fd, self._send_waiting)
-        self._out += data
-        if self.sender is not None and len(self._out) > MOST_WAITING:
-            self.sender.pause()
-
-    def listen(self) -> None:
-        """Read again after a `pause`."""
-        if not self._listens and self._fd >= 0:
-            self._listens = True
-            self._loop.add_reader(self._fd, self._heard)
-
-    def pause(self) -> None:
-        """Stop reading: new data stays in the system's buffers."""
-        if self._listens:
-            self._listens = False
-            self._loop.remove_reader(self._fd)
-
-    def leave(self) -> bytes:
-        """Take the connection from the loop. Returns the data that was still waiting."""
-        self.pause()
-        if self._fd >= 0:
-            self._loop.remove_writer(self._fd)
-            self._fd = -1
-        return bytes(self._out)
-
-    def _send_waiting(self) -> None:
-        try:
-            while self._out:
-                # After a failed attempt OpenSSL refuses shorter data, so each attempt is one record at most.
-                sent = self._connection.send(self._out[:RECORD])
-                del self._out[:sent]
-        except _NOT_NOW:
-            pass
-        except OSError:
-            self._out.clear()
-            # The reader notices this. The TLS socket's own `shutdown` would go on without TLS.
-            with suppress(OSError):
-                socket.socket.shutdown(self._connection, socket.SHUT_RDWR)
-        if not self._out:
-            self._loop.remove_writer(self._fd)
-            if self.sender is not None:
-                self.sender.listen()
-
-
-# A proxy's connection to a database, which one client has at a time.
-
-IDLE, FAILED = b"IE"
-"""Transaction states: no transaction, and a failed one."""
-STATEMENTS = 200
-"""How many prepared statements a connection keeps for clients; the least recently used one goes."""
-GOODBYE = b"X\0\0\0\4"
-
-
-@dataclass(frozen=True, slots=True)
-class Login:
-    """Clients with equal logins can use each other's connections."""
-
-    read_only: bool
-    user: str
-    password: str
-    database: str
-    settings: tuple[tuple[str, str], ...]
-    """The settings from the client's startup message, without its name."""
-
-
-class User(Protocol):
-    """The client that has a connection at the moment."""
-
-    def answered(self, data: bytes) -> None:
-        """Receive the server's data. Raises ClosedError, OSError."""
-
-    def lost(self) -> None:
-        """The server has closed the connection."""
-
-
-class Server:
-    """Created in a thread that may wait; from `join` on, it belongs to the loop's thread."""
-
-    def __init__(self, login: Login, address: Address, first_query: str) -> None:
-        """Raises RefusedError, ClosedError, OSError."""
-        self.login, self.address = login, address
-        self.first_query: str | None = first_query
-        """None if no other client may have the connection."""
-        startup = {"user": login.user, "database": login.database, **dict(login.settings)}
-        channel, said = open_session(address, startup, login.password)
-        self.parameters = said.get(b"S", [])
-        self._connection = channel.connection
-        self.status = IDLE
-        self.statements: OrderedDict[bytes, None] = OrderedDict()
-        """The names of clients' prepared statements, the least recently used first."""
-        self.unnamed: object = None
-        """The `Prepared` that is the server's unnamed statement."""
-        self.used = monotonic()
-        self.user: User | None = None
-        if first_query:
-            try:
-                channel.queue_message(b"Q", encode_cstring(first_query))
-                channel.flush()
-                read_data_rows(channel.read_message)
-            except BaseException:
-                self._connection.close()
-                raise
-
-    def join(self, loop: AbstractEventLoop, ended: Callable[[Server], None]) -> None:
-        """Let the loop serve the connection. `ended` is called if it ends while no client has it."""
-        self._ended = ended
-        self.link = Link(loop, self._connection, self._heard)
-
-    def make_room(self, name: bytes) -> list[bytes]:
-        """Record a statement that will be prepared. Returns the names to close before, its own included."""
-        self.statements[name] = None
-        self.statements.move_to_end(name)
-        gone = [name]
-        if len(self.statements) > STATEMENTS:
-            gone.append(self.statements.popitem(last=False)[0])
-        return gone
-
-    def close(self) -> None:
-        self.link.leave()
-        with suppress(OSError):
-            self._connection.send(GOODBYE)
-        self._connection.close()
-
-    def _heard(self) -> None:
-        try:
-            data = self.link.receive()
-            if data and self.user is not None:
-                self.user.answered(data)
-            elif data:  # A server that sends data without a request is unusable.
-                self._ended(self)
-        except (ClosedError, OSError):
-            if self.user is not None:
-                self.user.lost()
-            else:
-                self._ended(self)
+        if self._queue:
+            self._open_needed_connections()
+        self._schedule_retry()

@@ -1,225 +1,264 @@
-"""One client of a proxy: it has a database connection for as long as a transaction lasts, unless it is pinned.
+"""A proxy's client session. It holds a database connection for one transaction, or until it ends if pinned.
 
-The client's messages go to the server at once, and its answers come back unchanged, except for the names of
-prepared statements. They are prepared on whichever connection the client has, under names of ours, which all
-clients share. If the client manages them in SQL, they get its own names, and the session is pinned.
+Client messages are forwarded to the server at once, and responses come back unchanged. Only the names of prepared
+statements differ: a statement is prepared on whichever connection the client holds, under an alias that all clients
+share. If the client manages prepared statements in SQL, they keep their names and the session is pinned.
 
-`_expected` has the answers that the server still owes, in order. After an error the server skips all messages
-before the next Sync, and so do we.
+`_pending` lists the requests that the server has yet to answer, in order. After an error, the server skips all
+messages until the next Sync, and the session does the same.
 """
 
 from __future__ import annotations
 
-import hashlib
 import logging
 import re
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass
-from itertools import pairwise
 from time import monotonic
 
 from aurora_lab.emulator.controlplane.pgwire.messages import Channel, ClosedError, RefusedError
-from aurora_lab.emulator.controlplane.pgwire.sql_lexer import Token, tokenize_sql
-from aurora_lab.emulator.controlplane.proxies.pool import FAILED, HEAD, Link, Login, Pool, Server, Waiter
+from aurora_lab.emulator.controlplane.proxies.buffered_socket import MESSAGE_HEADER, BufferedSocket
+from aurora_lab.emulator.controlplane.proxies.connection import FAILED, PooledConnection, PoolKey
+from aurora_lab.emulator.controlplane.proxies.messages import (
+    BIND,
+    CLOSE,
+    COPY_IN,
+    DESCRIBE,
+    ERROR,
+    EXECUTE,
+    FINAL_RESPONSES,
+    FUNCTION_CALL,
+    PARSE,
+    PLAIN_REQUESTS,
+    QUERY,
+    READY,
+    READY_IDLE_MESSAGE,
+    STATE_CHANGING_RESPONSES,
+    STATEMENT_MARKER,
+    SYNC,
+    SYNC_MESSAGE,
+    TERMINATE,
+    PendingRequest,
+    PreparedStatement,
+    pack_error_response,
+    pack_message,
+    statement_alias,
+)
+from aurora_lab.emulator.controlplane.proxies.pinning import PREPARED_STATEMENTS_REASON, find_pin_reason
+from aurora_lab.emulator.controlplane.proxies.pool import BorrowRequest, ConnectionPool
 
-LOST = "The connection to the database was lost. What was sent since the last commit may be undone."
-ENDS_TRANSACTION = re.compile(r"\b(rollback|commit|abort|end)\b", re.IGNORECASE)
-FORGETS_ALL = re.compile(r"\s*(deallocate|discard)\s+all[\s;]*", re.IGNORECASE)
 log = logging.getLogger(__name__)
 
+CONNECTION_LOST_MESSAGE = (
+    "The connection to the database was lost. What was sent since the last commit may be undone."
+)
+TRANSACTION_END_PATTERN = re.compile(r"\b(rollback|commit|abort|end)\b", re.IGNORECASE)
+DEALLOCATE_ALL_PATTERN = re.compile(r"\s*(deallocate|discard)\s+all[\s;]*", re.IGNORECASE)
 
-class Session:
-    """Its methods are for the loop's thread."""
+
+class ProxySession:
+    """Relays one client's messages over pooled connections. Call its methods on the event loop."""
 
     def __init__(
         self,
         channel: Channel,
-        pool: Pool,
-        login: Login,
-        pinned: Callable[[str, str], None],
-        ended: Callable[[bytes], None],
+        pool: ConnectionPool,
+        login: PoolKey,
+        on_pinned: Callable[[str, str], None],
+        on_closed: Callable[[bytes], None],
     ) -> None:
-        """`pinned(reason, statement)` is called when the session is pinned, `ended(data)` when it is over,
-        with data that the client hasn't received yet.
+        """`on_pinned(reason, sql)` is called when the session is pinned.
+
+        `on_closed(data)` is called when it ends, with the data that hasn't been sent to the client yet.
         """
-        self._pool, self._login, self._tell_pinned, self._ended = pool, login, pinned, ended
-        self._server: Server | None = None
-        self._waiter: Waiter | None = None
-        self._expected: deque[Asked] = deque()
-        self._prepared: dict[bytes, Prepared] = {}
-        self._out = bytearray()
-        self._reason = ""
-        self._has_own_names = False
-        """The server knows the client's statements by the client's names."""
-        self._skipping = False
-        self._over = False
-        self._used = monotonic()
-        self._client = Link(pool.loop, channel.connection, self._heard, channel.take_buffered())
+        self._pool, self._login, self._on_pinned, self._on_closed = pool, login, on_pinned, on_closed
+        self._server: PooledConnection | None = None
+        self._borrow_request: BorrowRequest | None = None
+        self._pending: deque[PendingRequest] = deque()
+        self._prepared: dict[bytes, PreparedStatement] = {}
+        self._to_server = bytearray()
+        self._pin_reason = ""
+        self._uses_client_names = False
+        """Whether statements have the client's names on the server, rather than aliases."""
+        self._skip_until_sync = False
+        self._is_closed = False
+        self._last_active = monotonic()
+        self._client = BufferedSocket(
+            pool.loop, channel.connection, self._on_client_readable, channel.take_buffered()
+        )
 
-    def begin(self) -> None:
-        """Serve the messages that arrived with the login."""
-        self._go_on(self._client.early())
+    def start(self) -> None:
+        """Process the messages that arrived together with the login."""
+        self._process_or_close(self._client.take_buffered())
 
-    def end_if_idle(self, seconds: float) -> None:
-        """End the session if the client has been silent for so long."""
-        if not self._expected and self._waiter is None and monotonic() - self._used > seconds:
-            self.end(RefusedError("57P05", "The session was idle for too long."))
+    def close_if_idle(self, timeout_seconds: float) -> None:
+        if (
+            not self._pending
+            and self._borrow_request is None
+            and monotonic() - self._last_active > timeout_seconds
+        ):
+            self.close(RefusedError("57P05", "The session was idle for too long."))
 
-    def end(self, why: RefusedError | None = None) -> None:
-        """End the session. Its database connection is closed, because its state is unknown."""
-        if self._over:
+    def close(self, error: RefusedError | None = None) -> None:
+        """Close the session. A connection that it holds is discarded, because its state is unknown."""
+        if self._is_closed:
             return
-        self._over = True
-        if why is not None:
+        self._is_closed = True
+        if error is not None:
             with suppress(OSError):
-                self._client.send(error_message(why, "FATAL"))
-        if self._waiter is not None:
-            self._pool.give_up(self._waiter)
-        if self._reason:
-            self._pool.pinned -= 1
+                self._client.send(pack_error_response(error, "FATAL"))
+        if self._borrow_request is not None:
+            self._pool.cancel_borrow(self._borrow_request)
+        if self._pin_reason:
+            self._pool.pinned_count -= 1
         server, self._server = self._server, None
         if server is not None:
-            server.user = None
-            self._pool.drop(server)
-        self._ended(self._client.leave())
+            server.borrower = None
+            self._pool.discard(server)
+        self._on_closed(self._client.detach())
 
     # Messages from the client.
 
-    def _heard(self) -> None:
-        if self._waiter is not None:
-            self._client.pause()
+    def _on_client_readable(self) -> None:
+        if self._borrow_request is not None:
+            self._client.pause_reading()
             return
         try:
             data = self._client.receive()
         except (ClosedError, OSError):
-            self.end()
+            self.close()
             return
         if data:
-            self._go_on(data)
+            self._process_or_close(data)
 
-    def _go_on(self, data: bytes) -> None:
-        """Serve the complete messages, as far as there is a connection."""
+    def _process_or_close(self, data: bytes) -> None:
+        """Process the client's data, and close the session if that fails."""
         try:
-            self._serve_all(data)
-        except (ClosedError, ValueError):  # not a message of the protocol
-            self.end()
+            self._process_messages(data)
+        except (ClosedError, ValueError):  # malformed message
+            self.close()
         except Exception:
-            log.exception("A client's session ended by an error of the proxy's own")
-            self.end()
+            log.exception("a proxy session was closed after an internal error")
+            self.close()
 
-    def _serve_all(self, data: bytes) -> None:
-        at, size = 0, len(data)
-        self._used = monotonic()
-        # Messages after a Terminate get no connection: it would never be returned.
-        while size - at >= HEAD.size and not self._over:
-            kind, length = HEAD.unpack_from(data, at)
-            end = at + 1 + length
+    def _process_messages(self, data: bytes) -> None:
+        """Process the complete messages in `data`. Stop early if the session has to wait for a connection."""
+        offset, size = 0, len(data)
+        self._last_active = monotonic()
+        # Don't borrow a connection for messages after a Terminate, because it would never be released.
+        while size - offset >= MESSAGE_HEADER.size and not self._is_closed:
+            kind, length = MESSAGE_HEADER.unpack_from(data, offset)
+            end = offset + 1 + length
             if length < 4:
                 raise ClosedError
             if end > size:
                 break
             if self._server is None and self._needs_server(kind):
-                self._waiter = self._pool.borrow(self._login, self._take, self._refused)
-                if self._waiter is not None:
+                self._borrow_request = self._pool.borrow(
+                    self._login, self._on_borrowed, self._on_borrow_failed
+                )
+                if self._borrow_request is not None:
                     break
             if self._server is not None:
-                self._serve(kind, data[at:end])
-            at = end
-        if at < size and not self._over:
-            self._client.keep(data[at:])
-        if self._out and self._server is not None:
-            out, self._out = self._out, bytearray()
+                self._handle_message(kind, data[offset:end])
+            offset = end
+        if offset < size and not self._is_closed:
+            self._client.push_back(data[offset:])
+        if self._to_server and self._server is not None:
+            outgoing, self._to_server = self._to_server, bytearray()
             try:
-                self._server.link.send(out)
+                self._server.socket.send(outgoing)
             except OSError:
-                self.lost()
+                self.on_server_closed()
 
     def _needs_server(self, kind: int) -> bool:
-        """Whether a message needs a server. Without one, a Sync is answered at once."""
+        """Return whether a message needs a connection. If it is Terminate or Sync, handle it without one."""
         if kind == TERMINATE:
-            self.end()
+            self.close()
         elif kind == SYNC:
-            self._skipping = False
-            self._tell(IDLE_AGAIN)
-        return kind in ENDS and kind != SYNC and not self._skipping
+            self._skip_until_sync = False
+            self._send_to_client(READY_IDLE_MESSAGE)
+        return kind in FINAL_RESPONSES and kind != SYNC and not self._skip_until_sync
 
-    def _take(self, server: Server) -> None:
-        self._server, server.user = server, self
-        server.link.sender, self._client.sender = self._client, server.link
-        if self._waiter is not None:
-            self._waiter = None
-            self._client.listen()
-            self._go_on(self._client.early())
+    def _on_borrowed(self, server: PooledConnection) -> None:
+        self._server, server.borrower = server, self
+        server.socket.sender, self._client.sender = self._client, server.socket
+        if self._borrow_request is not None:
+            self._borrow_request = None
+            self._client.resume_reading()
+            self._process_or_close(self._client.take_buffered())
 
-    def _refused(self, error: RefusedError) -> None:
-        """Tell the client that there is no connection for its request."""
-        self._waiter = None
-        self._client.listen()
-        data = self._client.early()
-        kind, length = HEAD.unpack_from(data)
-        if kind in (QUERY, CALL):
-            self._tell(error_message(error) + IDLE_AGAIN)
-            self._go_on(data[1 + length :])
+    def _on_borrow_failed(self, error: RefusedError) -> None:
+        """Report to the client that no connection is available for its request."""
+        self._borrow_request = None
+        self._client.resume_reading()
+        data = self._client.take_buffered()
+        kind, length = MESSAGE_HEADER.unpack_from(data)
+        if kind in (QUERY, FUNCTION_CALL):
+            self._send_to_client(pack_error_response(error) + READY_IDLE_MESSAGE)
+            self._process_or_close(data[1 + length :])
         else:
-            self._tell(error_message(error))
-            self._skipping = True
-            self._go_on(data)
+            self._send_to_client(pack_error_response(error))
+            self._skip_until_sync = True
+            self._process_or_close(data)
 
-    def _serve(self, kind: int, message: bytes) -> None:
+    def _handle_message(self, kind: int, message: bytes) -> None:
         if kind == TERMINATE:
-            self.end()
+            self.close()
             return
-        if self._skipping and kind != SYNC:
+        if self._skip_until_sync and kind != SYNC:
             return
-        self._skipping = False
+        self._skip_until_sync = False
         if kind == QUERY:
-            self._query(message)
+            self._handle_query(message)
         elif kind == EXECUTE:
-            self._pool.counters.queries += 1
+            self._pool.metrics.queries += 1
         elif kind == PARSE:
-            self._parse(message)
+            self._handle_parse(message)
             return
-        elif kind in (BIND, DESCRIBE, CLOSE) and not self._has_own_names:
-            message = self._renamed(kind, message)
-        self._out += message
-        if kind in ASKED:
-            self._expected.append(ASKED[kind])
+        elif kind in (BIND, DESCRIBE, CLOSE) and not self._uses_client_names:
+            message = self._alias_statement_name(kind, message)
+        self._to_server += message
+        if kind in PLAIN_REQUESTS:
+            self._pending.append(PLAIN_REQUESTS[kind])
 
-    def _query(self, message: bytes) -> None:
-        self._pool.counters.queries += 1
+    def _handle_query(self, message: bytes) -> None:
+        self._pool.metrics.queries += 1
         sql = message[5:-1].decode("utf-8", "replace")
-        if reason := pins(sql):
-            self._pin(reason, sql, SYNC_MESSAGE)
+        if reason := find_pin_reason(sql):
+            self._pin_session(reason, sql, SYNC_MESSAGE)
         # A simple query removes the server's unnamed statement.
-        self._having.unnamed = None
+        self._held_server.unnamed_statement = None
         self._prepared.pop(b"", None)
 
-    def _parse(self, message: bytes) -> None:
-        end = message.index(0, HEAD.size)
-        name, parse = message[HEAD.size : end], message[end + 1 :]
-        sql = parse[: parse.index(0)].decode("utf-8", "replace")
-        if (reason := pins(sql)) == MANAGES_STATEMENTS:
-            self._pin(reason, sql)
-        if self._has_own_names:
-            self._ask(PARSE, message)
+    def _handle_parse(self, message: bytes) -> None:
+        end = message.index(0, MESSAGE_HEADER.size)
+        name, definition = message[MESSAGE_HEADER.size : end], message[end + 1 :]
+        sql = definition[: definition.index(0)].decode("utf-8", "replace")
+        if (reason := find_pin_reason(sql)) == PREPARED_STATEMENTS_REASON:
+            self._pin_session(reason, sql)
+        if self._uses_client_names:
+            self._queue_request(PARSE, message)
             return
         if name and name in self._prepared:
-            # A taken name is sent twice, for the server's own error. No other client may have the connection.
-            self._ask(PARSE, message, Asked(PARSE, ours=True))
-            self._ask(PARSE, message)
-            self._having.first_query = None
+            # The name is taken. Send the message twice, so that the server reports the error itself. Afterwards no
+            # other client may use the connection.
+            self._queue_request(PARSE, message, PendingRequest(PARSE, is_internal=True))
+            self._queue_request(PARSE, message)
+            self._held_server.init_query = None
             return
-        prepared = self._prepared[name] = Prepared(parse, reason, alias_of(parse) if name else b"")
-        self._prepare(prepared, Asked(PARSE, name=name, alias=prepared.alias))
+        prepared = self._prepared[name] = PreparedStatement(
+            definition, reason, statement_alias(definition) if name else b""
+        )
+        self._prepare_on_server(prepared, PendingRequest(PARSE, name=name, alias=prepared.alias))
 
-    def _renamed(self, kind: int, message: bytes) -> bytes:
-        """A message with the server's name for its statement, which is prepared first if it is missing."""
-        start = HEAD.size + 1
+    def _alias_statement_name(self, kind: int, message: bytes) -> bytes:
+        """Return the message with its statement's alias. Prepare the statement first if this connection lacks it."""
+        start = MESSAGE_HEADER.size + 1
         if kind == BIND:
-            start = message.index(0, HEAD.size) + 1
-        elif message[HEAD.size] != OF_STATEMENT:
+            start = message.index(0, MESSAGE_HEADER.size) + 1
+        elif message[MESSAGE_HEADER.size] != STATEMENT_MARKER:
             return message
         end = message.index(0, start)
         name = message[start:end]
@@ -229,242 +268,133 @@ class Session:
         prepared = self._prepared.get(name)
         if prepared is None:
             return message  # the server reports the error
-        if kind == BIND and prepared.reason:
-            self._pin(prepared.reason, prepared.parse[: prepared.parse.index(0)].decode("utf-8", "replace"))
-        server = self._having
-        if server.unnamed is not prepared if not name else prepared.alias not in server.statements:
-            self._prepare(prepared, Asked(PARSE, ours=True, alias=prepared.alias))
+        if kind == BIND and prepared.pin_reason:
+            self._pin_session(
+                prepared.pin_reason,
+                prepared.definition[: prepared.definition.index(0)].decode("utf-8", "replace"),
+            )
+        server = self._held_server
+        if server.unnamed_statement is not prepared if not name else prepared.alias not in server.statements:
+            self._prepare_on_server(prepared, PendingRequest(PARSE, is_internal=True, alias=prepared.alias))
         if not name:
             return message
         server.statements.move_to_end(prepared.alias)
-        return message_of(kind, message[HEAD.size : start] + prepared.alias + message[end:])
+        return pack_message(kind, message[MESSAGE_HEADER.size : start] + prepared.alias + message[end:])
 
-    def _prepare(self, prepared: Prepared, asked: Asked) -> None:
-        """Have the server prepare a statement, always anew, because tables may have changed."""
-        server, alias = self._having, prepared.alias
+    def _prepare_on_server(self, prepared: PreparedStatement, request: PendingRequest) -> None:
+        """Prepare a statement on the server. An existing one is replaced, because tables may have changed."""
+        server, alias = self._held_server, prepared.alias
         if alias:
-            for name in server.make_room(alias):
-                self._ask(CLOSE, message_of(CLOSE, b"S" + name + b"\0"), Asked(CLOSE, ours=True))
+            for name in server.register_statement(alias):
+                self._queue_request(
+                    CLOSE, pack_message(CLOSE, b"S" + name + b"\0"), PendingRequest(CLOSE, is_internal=True)
+                )
         else:
-            server.unnamed = prepared
-        self._ask(PARSE, message_of(PARSE, alias + b"\0" + prepared.parse), asked)
+            server.unnamed_statement = prepared
+        self._queue_request(PARSE, pack_message(PARSE, alias + b"\0" + prepared.definition), request)
 
-    def _pin(self, reason: str, sql: str, after_each: bytes = b"") -> None:
-        """Pin the session to its connection. In a failed transaction, a statement changes nothing."""
-        if self._having.status == FAILED and not ENDS_TRANSACTION.search(sql):
+    def _pin_session(self, reason: str, sql: str, sync_message: bytes = b"") -> None:
+        """Pin the session to its connection, unless the statement has no effect because the transaction has failed."""
+        if self._held_server.status == FAILED and not TRANSACTION_END_PATTERN.search(sql):
             return
-        if reason == MANAGES_STATEMENTS and not self._has_own_names:
-            self._has_own_names = True
+        if reason == PREPARED_STATEMENTS_REASON and not self._uses_client_names:
+            self._uses_client_names = True
             for name, prepared in self._prepared.items():
-                if name and not FORGETS_ALL.fullmatch(sql):
-                    self._ask(
-                        PARSE, message_of(PARSE, name + b"\0" + prepared.parse), Asked(PARSE, ours=True)
+                if name and not DEALLOCATE_ALL_PATTERN.fullmatch(sql):
+                    self._queue_request(
+                        PARSE,
+                        pack_message(PARSE, name + b"\0" + prepared.definition),
+                        PendingRequest(PARSE, is_internal=True),
                     )
-                    if after_each:
-                        # An error, such as a missing table, must not keep the others away.
-                        self._ask(SYNC, after_each, Asked(SYNC, ours=True))
+                    if sync_message:
+                        # One error, such as a missing table, must not make the server skip the other statements.
+                        self._queue_request(SYNC, sync_message, PendingRequest(SYNC, is_internal=True))
             self._prepared.clear()
-        if not self._reason:
-            self._reason = reason
-            self._pool.pinned += 1
-            self._tell_pinned(reason, sql)
+        if not self._pin_reason:
+            self._pin_reason = reason
+            self._pool.pinned_count += 1
+            self._on_pinned(reason, sql)
 
-    def _ask(self, kind: int, message: bytes, asked: Asked | None = None) -> None:
-        self._out += message
-        self._expected.append(asked or ASKED[kind])
+    def _queue_request(self, kind: int, message: bytes, request: PendingRequest | None = None) -> None:
+        self._to_server += message
+        self._pending.append(request or PLAIN_REQUESTS[kind])
 
     @property
-    def _having(self) -> Server:
+    def _held_server(self) -> PooledConnection:
         assert self._server is not None
         return self._server
 
     # Messages from the server.
 
-    def lost(self) -> None:
-        """The connection to the database has ended, with the client's state there."""
-        self.end(RefusedError("08006", LOST))
+    def on_server_closed(self) -> None:
+        """Close the session, because its state was lost with the database connection."""
+        self.close(RefusedError("08006", CONNECTION_LOST_MESSAGE))
 
-    def answered(self, data: bytes) -> None:
-        """Pass the server's data on to the client. Raises ClosedError."""
-        server, expected = self._having, self._expected
-        at = passed = 0
+    def on_server_data(self, data: bytes) -> None:
+        """Forward the server's data to the client, and release the connection once it is idle. Raises ClosedError."""
+        server, pending = self._held_server, self._pending
+        offset = forwarded_until = 0
         size = len(data)
-        out = b""
-        ends = ENDS[expected[0].kind] if expected else b""
-        while size - at >= HEAD.size:
-            kind, length = HEAD.unpack_from(data, at)
-            end = at + 1 + length
+        outgoing = b""
+        final_kinds = FINAL_RESPONSES[pending[0].kind] if pending else b""
+        while size - offset >= MESSAGE_HEADER.size:
+            kind, length = MESSAGE_HEADER.unpack_from(data, offset)
+            end = offset + 1 + length
             if end > size:
                 break
-            if kind in ends or kind in TELLING:
-                if not self._hears(server, kind, data[at + HEAD.size : end]):
-                    out += data[passed:at]
-                    passed = end
-                ends = ENDS[expected[0].kind] if expected else b""
-            at = end
-        if at < size:
-            server.link.keep(data[at:])
-        self._tell(out + data[passed:at])
-        if not (expected or self._reason or self._over) and data.endswith(IDLE_AGAIN, 0, at):
-            self._let_go(server)
+            if kind in final_kinds or kind in STATE_CHANGING_RESPONSES:
+                if not self._match_response(server, kind, data[offset + MESSAGE_HEADER.size : end]):
+                    outgoing += data[forwarded_until:offset]
+                    forwarded_until = end
+                final_kinds = FINAL_RESPONSES[pending[0].kind] if pending else b""
+            offset = end
+        if offset < size:
+            server.socket.push_back(data[offset:])
+        self._send_to_client(outgoing + data[forwarded_until:offset])
+        if not (pending or self._pin_reason or self._is_closed) and data.endswith(
+            READY_IDLE_MESSAGE, 0, offset
+        ):
+            self._release_server(server)
 
-    def _hears(self, server: Server, kind: int, body: bytes) -> bool:
-        """Match an answer with its message. Returns whether the client gets the answer."""
-        expected = self._expected
+    def _match_response(self, server: PooledConnection, kind: int, body: bytes) -> bool:
+        """Match a response to its pending request. Return whether to forward it to the client."""
+        pending = self._pending
         if kind == ERROR:
-            return self._failed(server)
+            return self._handle_server_error(server)
         if kind == COPY_IN:
             # The server ignores a Sync that came before the data.
-            while len(expected) > 1 and expected[-1].kind == SYNC:
-                expected.pop()
+            while len(pending) > 1 and pending[-1].kind == SYNC:
+                pending.pop()
             return True
         if kind == READY:
             server.status = body[0]
-            self._used = monotonic()
-        return not expected or not expected.popleft().ours
+            self._last_active = monotonic()
+        return not pending or not pending.popleft().is_internal
 
-    def _failed(self, server: Server) -> bool:
-        expected = self._expected
-        if not expected or expected[0].kind in (QUERY, CALL):
+    def _handle_server_error(self, server: PooledConnection) -> bool:
+        """Drop the requests that the server skips after an error. Return whether to forward the error."""
+        pending = self._pending
+        if not pending or pending[0].kind in (QUERY, FUNCTION_CALL):
             return True
-        server.unnamed = None
-        while expected and expected[0].kind != SYNC:
-            asked = expected.popleft()
-            server.statements.pop(asked.alias, None)
-            if asked.name is not None:
-                self._prepared.pop(asked.name, None)
-        self._skipping = not expected
-        return self._skipping or not expected[0].ours
+        server.unnamed_statement = None
+        while pending and pending[0].kind != SYNC:
+            request = pending.popleft()
+            server.statements.pop(request.alias, None)
+            if request.name is not None:
+                self._prepared.pop(request.name, None)
+        self._skip_until_sync = not pending
+        return self._skip_until_sync or not pending[0].is_internal
 
-    def _let_go(self, server: Server) -> None:
-        """Return the connection, so that others can have it between two transactions."""
-        self._server = server.user = None
-        server.link.sender = self._client.sender = None
-        server.link.listen()
-        self._pool.give_back(server)
+    def _release_server(self, server: PooledConnection) -> None:
+        """Release the connection between two transactions, so that other clients can use it."""
+        self._server = server.borrower = None
+        server.socket.sender = self._client.sender = None
+        server.socket.resume_reading()
+        self._pool.release(server)
 
-    def _tell(self, data: bytes) -> None:
+    def _send_to_client(self, data: bytes) -> None:
         if data:
             try:
                 self._client.send(data)
             except OSError:
-                self.end()
-
-
-# Messages of clients in PostgreSQL's protocol, and the answers that a server owes them.
-
-QUERY, PARSE, BIND, DESCRIBE, EXECUTE, CLOSE, SYNC, CALL, TERMINATE = b"QPBDECSFX"
-ENDS = {
-    PARSE: b"1",
-    BIND: b"2",
-    DESCRIBE: b"Tn",
-    EXECUTE: b"CIs",
-    CLOSE: b"3",
-    SYNC: b"Z",
-    QUERY: b"Z",
-    CALL: b"Z",
-}
-"""The messages that end the answers to a message."""
-ERROR, READY, COPY_IN = TELLING = b"EZG"
-IDLE_AGAIN, SYNC_MESSAGE = b"Z\0\0\0\5I", b"S\0\0\0\4"
-OF_STATEMENT = ord("S")
-"""Describe and Close with this byte are about a statement, otherwise about a portal."""
-
-
-@dataclass(frozen=True, slots=True)
-class Prepared:
-    """A statement that the client has prepared."""
-
-    parse: bytes
-    """The statement's text and parameter types, as in Parse."""
-    reason: str
-    """The reason why it pins the session."""
-    alias: bytes
-    """The statement's name on the server."""
-
-
-@dataclass(frozen=True, slots=True)
-class Asked:
-    """A message that the server has to answer."""
-
-    kind: int
-    ours: bool = False
-    """Whether the message is the proxy's own: the client doesn't get the answer."""
-    name: bytes | None = None
-    """The client's name for the statement that it prepares."""
-    alias: bytes = b""
-    """The server's name for the statement."""
-
-
-ASKED = {kind: Asked(kind) for kind in ENDS}
-
-
-def alias_of(parse: bytes) -> bytes:
-    """The server's name for a statement, the same for all clients."""
-    return f"proxy_{hashlib.sha256(parse).hexdigest()[:24]}".encode()
-
-
-def message_of(kind: int, body: bytes) -> bytes:
-    return HEAD.pack(kind, len(body) + 4) + body
-
-
-def error_message(error: RefusedError, severity: str = "ERROR") -> bytes:
-    """The message that a client gets instead of an answer."""
-    return message_of(ERROR, error.encode(severity))
-
-
-# The statements that pin a client to its database connection (UG `rds-proxy-pinning`, PostgreSQL).
-
-LONGEST = 16 * 1024
-"""The length of a statement in bytes beyond which the proxy doesn't analyze it."""
-PREPARED = frozenset({"prepare", "execute", "deallocate", "discard"})
-BEFORE_A_KIND = frozenset({"or", "replace", "global", "local"})
-"""Words that may stand between CREATE and TEMPORARY."""
-SEQUENCES = frozenset({"nextval", "setval", "currval", "lastval"})
-LOCKS = frozenset(
-    {"pg_advisory_lock", "pg_advisory_lock_shared", "pg_try_advisory_lock", "pg_try_advisory_lock_shared"}
-)
-SUSPECT = re.compile(
-    "set|prepare|execute|deallocate|discard|temp|declare|listen|load|val|lock", re.IGNORECASE
-)
-"""A statement without any of these words pins no session, and need not be parsed."""
-
-
-def pins(sql: str) -> str:
-    """The reason why a statement pins its session; empty if it doesn't."""
-    if len(sql.encode()) > LONGEST:
-        return "The statement is longer than 16 KB."
-    tokens = list(tokenize_sql(sql)) if SUSPECT.search(sql) else []
-    begins = [tokens[0], *(later for sign, later in pairwise(tokens) if sign.value == ";")] if tokens else []
-    for place, token in enumerate(tokens):
-        if token in begins and (reason := _of_statement(tokens[place : place + 4])):
-            return reason
-        if token.kind == "word" and place + 1 < len(tokens) and tokens[place + 1].value == "(":
-            if token.value in SEQUENCES:
-                return f"The statement used a sequence: {token.value}."
-            if token.value in LOCKS:
-                return f"The session holds a lock: {token.value}."
-            if token.value == "set_config":
-                return SETTINGS
-    return ""
-
-
-MANAGES_STATEMENTS = "The session manages prepared statements in SQL."
-SETTINGS = "SQL changed session settings that the proxy doesn't track."
-
-
-def _of_statement(tokens: list[Token]) -> str:
-    words = [token.value if token.kind == "word" else "" for token in tokens] + [""] * 4
-    first, second = words[:2]
-    if first in ("set", "reset") and second not in ("local", "transaction", "constraints"):
-        return SETTINGS
-    if first in PREPARED and second != "transaction":
-        return MANAGES_STATEMENTS
-    kind = next((word for word in words[1:] if word not in BEFORE_A_KIND), "")
-    if first == "create" and kind in ("temp", "temporary"):
-        return "The statement created a temporary object."
-    if first == "declare":
-        return "The statement declared a cursor."
-    if first == "listen":
-        return "The session listens on a notification channel."
-    return "The session loaded a library." if first == "load" else ""
+                self.close()

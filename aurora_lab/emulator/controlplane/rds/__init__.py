@@ -1,1 +1,1 @@
-"""The complete RDS API: the operations of all resources."""
+"""The complete RDS API, assembled from the actions of all resources."""

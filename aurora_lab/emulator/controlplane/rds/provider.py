@@ -1,200 +1,62 @@
-"""Unites the operations of RDS's API for the front end. Each is a method of its resource's `…Actions`, as in
-`clusters/actions.py`: a new one goes there.
+"""Combines all RDS actions into the one provider class that the API server dispatches to.
+
+Add a new action as a method of its resource's `…Actions` class, as in `clusters/actions.py`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from functools import wraps
-from inspect import Parameter, Signature, getmembers, isfunction
+from inspect import getmembers, isfunction
 from pkgutil import resolve_name
 from typing import Any, Final
 
-from botocore.model import OperationModel
-
-from aurora_lab.emulator.controlplane.api.dispatch import provider_method_name
-from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.api.long_polling import long_poll
-from aurora_lab.emulator.controlplane.api.models import service_model
 from aurora_lab.emulator.controlplane.clusters.backtracks import BacktrackActions
 from aurora_lab.emulator.controlplane.clusters.deletion import ClusterDeletionActions
-from aurora_lab.emulator.controlplane.clusters.documents import get_cluster
 from aurora_lab.emulator.controlplane.clusters.endpoints import ClusterEndpointActions
 from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions, get_instance
-from aurora_lab.emulator.controlplane.clusters.maintenance import MaintenanceActions
+from aurora_lab.emulator.controlplane.clusters.maintenance_actions import MaintenanceActions
 from aurora_lab.emulator.controlplane.clusters.restores import RestoreActions
-from aurora_lab.emulator.controlplane.controllers.worker import HOLD_SECONDS
-from aurora_lab.emulator.controlplane.global_databases.actions import MemberActions
+from aurora_lab.emulator.controlplane.components import COMPONENTS
+from aurora_lab.emulator.controlplane.controllers.scheduling import WAITER_HOLD_SECONDS
+from aurora_lab.emulator.controlplane.global_databases.actions import GlobalAwareClusterActions
 from aurora_lab.emulator.controlplane.metadata.account import AccountActions
 from aurora_lab.emulator.controlplane.metadata.certificates import CertificateActions
-from aurora_lab.emulator.controlplane.metadata.engines import EngineActions, OrderableActions
+from aurora_lab.emulator.controlplane.metadata.engines import EngineActions
 from aurora_lab.emulator.controlplane.metadata.events import EventActions
+from aurora_lab.emulator.controlplane.metadata.instance_classes import OrderableActions
 from aurora_lab.emulator.controlplane.metadata.option_groups import OptionGroupActions
 from aurora_lab.emulator.controlplane.metadata.subnets import SubnetGroupActions
 from aurora_lab.emulator.controlplane.metadata.tags import TagActions
 from aurora_lab.emulator.controlplane.parameters.actions import ParameterActions
-from aurora_lab.emulator.controlplane.parts import PARTS
-from aurora_lab.emulator.controlplane.rds_instances.actions import DatabaseActions
-from aurora_lab.emulator.controlplane.rds_instances.documents import completed, is_backing_up, is_optimizing
-from aurora_lab.emulator.controlplane.rds_instances.migrations import MigrationActions
-from aurora_lab.emulator.controlplane.rds_instances.offer import OfferActions
-from aurora_lab.emulator.controlplane.rds_instances.restores import (
-    AutomatedBackupActions,
-    DatabaseRestoreActions,
+from aurora_lab.emulator.controlplane.rds.empty_lists import add_empty_list_actions
+from aurora_lab.emulator.controlplane.rds_instances.actions import RdsInstanceActions
+from aurora_lab.emulator.controlplane.rds_instances.automated_backups import AutomatedBackupActions
+from aurora_lab.emulator.controlplane.rds_instances.documents import (
+    add_response_fields,
+    is_backing_up,
+    is_optimizing_storage,
 )
-from aurora_lab.emulator.controlplane.rds_instances.snapshot_actions import get_snapshot
-from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, POSTGRES, is_database
-from aurora_lab.emulator.controlplane.state.common import no_filters, parse_arn
-from aurora_lab.emulator.controlplane.state.part import Actions, Part
-from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.store import Document
+from aurora_lab.emulator.controlplane.rds_instances.migrations import MigrationActions
+from aurora_lab.emulator.controlplane.rds_instances.orderable_options import RdsOrderableActions
+from aurora_lab.emulator.controlplane.rds_instances.restores import RdsRestoreActions
+from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, RDS_POSTGRES, is_rds_instance
+from aurora_lab.emulator.controlplane.state.arns import parse_arn
+from aurora_lab.emulator.controlplane.state.component import Actions, Component
 
-# The operations that Aurora and RDS for PostgreSQL share: a request goes to the one that owns the resource.
-
-
-class SharedOperations(Actions):
-    def create_db_instance(self, *, Engine: str, **asked: Any) -> dict[str, Any]:
-        """Create a database with its own storage, or an instance of an Aurora cluster."""
-        if Engine == POSTGRES:
-            return DatabaseActions(self.region).create_db_instance(**asked)
-        return InstanceActions(self.region).create_db_instance(Engine=Engine, **asked)
-
-    def describe_db_instances(self, **asked: Any) -> dict[str, Any]:
-        """Describe instances; a waiter's call also waits while a snapshot is made of one."""
-        region = self.region
-
-        def settled() -> bool:
-            found = region.store.all(INSTANCE)
-            wanted = str(asked.get("DBInstanceIdentifier") or "").rpartition(":")[2].lower()
-            return not any(
-                is_backing_up(region, item) or is_optimizing(region, item)
-                for item in found
-                if wanted in ("", item["DBInstanceIdentifier"])
-            )
-
-        long_poll(settled, region.changed, HOLD_SECONDS)
-        found = InstanceActions(region).describe_db_instances(**asked)["DBInstances"]
-        return {"DBInstances": [completed(region, item) if is_database(item) else item for item in found]}
-
-    def modify_db_instance(self, *, DBInstanceIdentifier: str, **asked: Any) -> dict[str, Any]:
-        return self._of(DBInstanceIdentifier).modify_db_instance(
-            DBInstanceIdentifier=DBInstanceIdentifier, **asked
-        )
-
-    def delete_db_instance(self, *, DBInstanceIdentifier: str, **asked: Any) -> dict[str, Any]:
-        return self._of(DBInstanceIdentifier).delete_db_instance(
-            DBInstanceIdentifier=DBInstanceIdentifier, **asked
-        )
-
-    def reboot_db_instance(self, *, DBInstanceIdentifier: str, ForceFailover: bool = False) -> dict[str, Any]:
-        return self._of(DBInstanceIdentifier).reboot_db_instance(
-            DBInstanceIdentifier=DBInstanceIdentifier, ForceFailover=ForceFailover
-        )
-
-    def _of(self, identifier: str) -> InstanceActions | DatabaseActions:
-        of_rds = is_database(get_instance(self.region, identifier))
-        return DatabaseActions(self.region) if of_rds else InstanceActions(self.region)
-
-    def describe_orderable_db_instance_options(self, *, Engine: str, **asked: Any) -> dict[str, Any]:
-        offer = OfferActions if Engine == POSTGRES else OrderableActions
-        return offer(self.region).describe_orderable_db_instance_options(Engine=Engine, **asked)
-
-    def restore_db_cluster_from_snapshot(self, *, SnapshotIdentifier: str, **asked: Any) -> dict[str, Any]:
-        """Restore from a cluster snapshot or, by its ARN, from a DB snapshot (API `SnapshotIdentifier`)."""
-        arn = parse_arn(SnapshotIdentifier)
-        restores = MigrationActions if arn is not None and arn.kind == "snapshot" else RestoreActions
-        return restores(self.region).restore_db_cluster_from_snapshot(
-            SnapshotIdentifier=SnapshotIdentifier, **asked
-        )
-
-
-# Empty lists of resources that don't exist here, as in a new AWS account: programs that only check go on.
-#
-# The operations are read from the API's own description, so a newer description adds its lists here, too.
-
-PAGES = frozenset({"Marker", "MaxRecords"})
-FINDERS: Final[Mapping[str, Callable[[RegionState, str], object]]] = {
-    "DBClusterIdentifier": get_cluster,
-    "DBInstanceIdentifier": get_instance,
-    "DBSnapshotIdentifier": get_snapshot,
-}
-"""Parameters that name an existing resource; each lookup raises its own not-found error."""
-NO_FILTERS = "currently supported"
-"""AWS's documentation says this of parameters that it refuses."""
-NOT_FOUND = "NotFoundFault"
-
-
-def with_empty_lists(provider: type) -> type:
-    """The provider, with an added method for each list operation that it lacks."""
-    model = service_model("rds")
-    for name in model.operation_names:
-        if name.startswith("Describe") and not hasattr(provider, provider_method_name(name)):
-            operation = model.operation_model(name)
-            output: Any = operation.output_shape
-            lists = [each for each, shape in output.members.items() if shape.type_name == "list"]
-            if len(lists) == 1:
-                setattr(provider, provider_method_name(name), _method(operation, lists[0]))
-    return provider
-
-
-def _method(operation: OperationModel, items: str) -> Callable[..., Document]:
-    shape: Any = operation.input_shape
-    names = [name for name in shape.members if name not in PAGES]
-    filters = shape.members["Filters"].documentation if "Filters" in names else ""
-
-    def method(self: Any, **asked: Any) -> Document:
-        if NO_FILTERS in filters:
-            no_filters(asked.get("Filters"))
-        for name, value in asked.items():
-            # Without an error of its own, a parameter only filters the list.
-            if value is None or (fault := _fault(operation, name)) is None:
-                continue
-            if name not in FINDERS:
-                raise aws_error(fault, f"{fault.removesuffix(NOT_FOUND)} {value} not found.")
-            FINDERS[name](self.region, value)
-        return {items: []}
-
-    method.__name__ = provider_method_name(operation.name)
-    method.__doc__ = "Nobody can have any here."
-    method.__signature__ = Signature(  # type: ignore[attr-defined]
-        [
-            Parameter("self", Parameter.POSITIONAL_OR_KEYWORD),
-            *(
-                Parameter(
-                    name,
-                    Parameter.KEYWORD_ONLY,
-                    default=Parameter.empty if name in shape.required_members else None,
-                )
-                for name in names
-            ),
-        ]
-    )
-    return method
-
-
-def _fault(operation: OperationModel, member: str) -> str | None:
-    """The not-found error for a parameter: for `ExportTaskIdentifier`, `ExportTaskNotFoundFault`."""
-    stem = next(
-        (member.removesuffix(end) for end in ("Identifier", "Name", "Id") if member.endswith(end)), None
-    )
-    names = [error.name for error in operation.error_shapes]
-    return next((name for name in names if stem and name.removesuffix(NOT_FOUND).endswith(stem)), None)
-
-
-# All operations of RDS, united.
-
-WITHOUT_PART: Final = (
-    MemberActions,
+STANDALONE_ACTION_CLASSES: Final = (
+    GlobalAwareClusterActions,
     ClusterDeletionActions,
     BacktrackActions,
     ClusterEndpointActions,
     InstanceActions,
     RestoreActions,
     MaintenanceActions,
-    DatabaseActions,
-    DatabaseRestoreActions,
+    RdsInstanceActions,
+    RdsRestoreActions,
     AutomatedBackupActions,
-    OfferActions,
+    RdsOrderableActions,
     OptionGroupActions,
     ParameterActions,
     EngineActions,
@@ -204,35 +66,107 @@ WITHOUT_PART: Final = (
     CertificateActions,
     AccountActions,
 )
-"""The classes of resources that have no `Part`: list a new one here."""
+"""The action classes of resources that have no `Component`. Add new ones here."""
 
 
-def rds_provider(parts: Iterable[type[Part]] = PARTS) -> type:
-    """One class with a method for each operation; those without one are answered as not implemented.
+class SharedActions(Actions):
+    """The actions that Aurora and RDS for PostgreSQL share. Each delegates to the product that owns the resource."""
 
-    Raises TypeError if two classes have the same operation, unless `SharedOperations` decides between them.
+    def create_db_instance(self, *, Engine: str, **params: Any) -> dict[str, Any]:
+        """Create an RDS instance with its own storage, or an instance of an Aurora cluster."""
+        if Engine == RDS_POSTGRES:
+            return RdsInstanceActions(self.region).create_db_instance(**params)
+        return InstanceActions(self.region).create_db_instance(Engine=Engine, **params)
+
+    def describe_db_instances(self, **params: Any) -> dict[str, Any]:
+        """Describe instances. A waiter's call is also held while one is being backed up or its storage is optimized."""
+        region = self.region
+
+        def all_stable() -> bool:
+            instances = region.store.all(INSTANCE)
+            identifier = str(params.get("DBInstanceIdentifier") or "").rpartition(":")[2].lower()
+            return not any(
+                is_backing_up(region, item) or is_optimizing_storage(region, item)
+                for item in instances
+                if identifier in ("", item["DBInstanceIdentifier"])
+            )
+
+        long_poll(all_stable, region.changed, WAITER_HOLD_SECONDS)
+        instances = InstanceActions(region).describe_db_instances(**params)["DBInstances"]
+        return {
+            "DBInstances": [
+                add_response_fields(region, item) if is_rds_instance(item) else item for item in instances
+            ]
+        }
+
+    def modify_db_instance(self, *, DBInstanceIdentifier: str, **params: Any) -> dict[str, Any]:
+        return self._actions_for(DBInstanceIdentifier).modify_db_instance(
+            DBInstanceIdentifier=DBInstanceIdentifier, **params
+        )
+
+    def delete_db_instance(self, *, DBInstanceIdentifier: str, **params: Any) -> dict[str, Any]:
+        return self._actions_for(DBInstanceIdentifier).delete_db_instance(
+            DBInstanceIdentifier=DBInstanceIdentifier, **params
+        )
+
+    def reboot_db_instance(self, *, DBInstanceIdentifier: str, ForceFailover: bool = False) -> dict[str, Any]:
+        return self._actions_for(DBInstanceIdentifier).reboot_db_instance(
+            DBInstanceIdentifier=DBInstanceIdentifier, ForceFailover=ForceFailover
+        )
+
+    def _actions_for(self, identifier: str) -> InstanceActions | RdsInstanceActions:
+        is_rds = is_rds_instance(get_instance(self.region, identifier))
+        return RdsInstanceActions(self.region) if is_rds else InstanceActions(self.region)
+
+    def describe_orderable_db_instance_options(self, *, Engine: str, **params: Any) -> dict[str, Any]:
+        actions_class = RdsOrderableActions if Engine == RDS_POSTGRES else OrderableActions
+        return actions_class(self.region).describe_orderable_db_instance_options(Engine=Engine, **params)
+
+    def restore_db_cluster_from_snapshot(self, *, SnapshotIdentifier: str, **params: Any) -> dict[str, Any]:
+        """Restore from a cluster snapshot or, by its ARN, from a DB snapshot (API `SnapshotIdentifier`)."""
+        arn = parse_arn(SnapshotIdentifier)
+        actions_class = MigrationActions if arn is not None and arn.kind == "snapshot" else RestoreActions
+        return actions_class(self.region).restore_db_cluster_from_snapshot(
+            SnapshotIdentifier=SnapshotIdentifier, **params
+        )
+
+
+def build_rds_provider(components: Iterable[type[Component]] = COMPONENTS) -> type:
+    """Build a class with one method per RDS action. Missing actions get a "not implemented" error.
+
+    Raises TypeError if two classes define the same action, unless `SharedActions` dispatches between them.
     """
-    shared = _operations(SharedOperations)
-    found = dict(shared)
-    for owner in (*(resolve_name(name) for part in parts for name in part.actions), *WITHOUT_PART):
-        own = _operations(owner)
-        if twice := own.keys() & found.keys() - shared.keys():
-            raise TypeError(f"{owner.__name__} has what another class has, too: {', '.join(sorted(twice))}")
-        found = own | found
-    return with_empty_lists(type("RdsProvider", (Actions,), found))
+    shared = _action_methods(SharedActions)
+    methods = dict(shared)
+    for actions_class in (
+        *(resolve_name(name) for component in components for name in component.action_classes),
+        *STANDALONE_ACTION_CLASSES,
+    ):
+        class_methods = _action_methods(actions_class)
+        if duplicates := class_methods.keys() & methods.keys() - shared.keys():
+            raise TypeError(
+                f"{actions_class.__name__} defines actions that another class already has: "
+                f"{', '.join(sorted(duplicates))}"
+            )
+        methods = class_methods | methods
+    return add_empty_list_actions(type("RdsProvider", (Actions,), methods))
 
 
-def _operations(owner: type[Actions]) -> dict[str, Callable[..., Any]]:
-    """The methods of a class, each called on an instance of that class, so that helpers can't clash."""
+def _action_methods(actions_class: type[Actions]) -> dict[str, Callable[..., Any]]:
+    """Return a class's public methods, each wrapped to run on its own instance so that helpers can't clash."""
 
-    def alone(function: Callable[..., Any]) -> Callable[..., Any]:
+    def wrap(function: Callable[..., Any]) -> Callable[..., Any]:
         @wraps(function)
-        def method(provider: Actions, *context: object, **asked: Any) -> Any:
-            return function(owner(provider.region), *context, **asked)
+        def method(provider: Actions, *context: object, **params: Any) -> Any:
+            return function(actions_class(provider.region), *context, **params)
 
         return method
 
-    return {name: alone(each) for name, each in getmembers(owner, isfunction) if not name.startswith("_")}
+    return {
+        name: wrap(member)
+        for name, member in getmembers(actions_class, isfunction)
+        if not name.startswith("_")
+    }
 
 
-RdsProvider = rds_provider()
+RdsProvider = build_rds_provider()

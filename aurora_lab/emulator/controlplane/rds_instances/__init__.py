@@ -1,1 +1,1 @@
-"""RDS for PostgreSQL: instances with a volume of their own."""
+"""RDS for PostgreSQL: DB instances that have their own storage and belong to no cluster."""

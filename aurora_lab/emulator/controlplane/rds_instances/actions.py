@@ -1,6 +1,6 @@
-"""The DBInstance actions for RDS for PostgreSQL; those for Aurora instances are in `clusters/`.
+"""The DBInstance actions of RDS for PostgreSQL. Those of Aurora instances are in `clusters/`.
 
-`modifications.py` has ModifyDBInstance, `snapshot_actions.py` and `restores.py` the actions on DB snapshots.
+ModifyDBInstance is in `modifications.py`. The actions on DB snapshots are in `snapshot_actions.py` and `restores.py`.
 """
 
 from __future__ import annotations
@@ -8,66 +8,82 @@ from __future__ import annotations
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.clusters.documents import name_insights_key
-from aurora_lab.emulator.controlplane.clusters.instance_actions import check_not_deleting, get_instance
-from aurora_lab.emulator.controlplane.controllers.troubles import problem
-from aurora_lab.emulator.controlplane.metadata.option_groups import option_group_for
-from aurora_lab.emulator.controlplane.rds_instances import documents, request_rules
-from aurora_lab.emulator.controlplane.rds_instances.changes import change, put_new, require
-from aurora_lab.emulator.controlplane.rds_instances.documents import (
-    check_creation,
-    check_values,
-    show_database,
-    windows,
+from aurora_lab.emulator.controlplane.clusters.instance_actions import get_instance, require_not_deleting
+from aurora_lab.emulator.controlplane.clusters.monitoring import resolve_insights_kms_key
+from aurora_lab.emulator.controlplane.controllers.failures import failure_cause
+from aurora_lab.emulator.controlplane.metadata.option_groups import resolve_option_group_name
+from aurora_lab.emulator.controlplane.rds_instances import request_rules, storage
+from aurora_lab.emulator.controlplane.rds_instances.documents import format_rds_instance
+from aurora_lab.emulator.controlplane.rds_instances.modifications import RdsInstanceModifyActions
+from aurora_lab.emulator.controlplane.rds_instances.persistence import (
+    require_instance_status,
+    store_new_instance,
+    update_rds_instance,
 )
-from aurora_lab.emulator.controlplane.rds_instances.modifications import ModificationActions
-from aurora_lab.emulator.controlplane.rds_instances.snapshots import begin, put_manual
-from aurora_lab.emulator.controlplane.rds_instances.steps import record_failover
-from aurora_lab.emulator.controlplane.resources.documents import Instance, is_database, replicas_of, source_of
+from aurora_lab.emulator.controlplane.rds_instances.promotion import record_failover
+from aurora_lab.emulator.controlplane.rds_instances.snapshots import start_snapshot, store_manual_snapshot
+from aurora_lab.emulator.controlplane.rds_instances.validation import (
+    validate_create_params,
+    validate_instance_params,
+)
+from aurora_lab.emulator.controlplane.rds_instances.windows import resolve_windows
+from aurora_lab.emulator.controlplane.resources.documents import (
+    Instance,
+    find_read_replicas,
+    is_rds_instance,
+    replica_source,
+)
 from aurora_lab.emulator.controlplane.state import common as rules
+from aurora_lab.emulator.controlplane.state import validation
 from aurora_lab.emulator.controlplane.state.common import QUOTAS
-from aurora_lab.emulator.controlplane.state.common import identifier as checked_name
-from aurora_lab.emulator.controlplane.state.keys import name_key
+from aurora_lab.emulator.controlplane.state.kms_keys import resolve_kms_key_param
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier as checked_name
 
-DELETABLE = ("available", "backing-up", "creating", "stopped", "failed", "incompatible-restore")
+DELETABLE_STATUSES = ("available", "backing-up", "creating", "stopped", "failed", "incompatible-restore")
 
 
-class DatabaseActions(ModificationActions):
+class RdsInstanceActions(RdsInstanceModifyActions):
     def create_db_instance(
         self, *, DBInstanceIdentifier: str, DBInstanceClass: str, **asked: Any
     ) -> dict[str, Any]:
-        """Create a database with its own storage; with MultiAZ, also a standby (FACTS 4.1, 4.6)."""
+        """Create an instance with its own storage and, with MultiAZ, a standby (FACTS 4.1, 4.6)."""
         region = self.region
         asked["DBInstanceClass"] = DBInstanceClass
-        request_rules.CREATE.reject_unsupported(asked)
+        request_rules.CREATE_RULES.reject_unsupported(asked)
         identifier = checked_name(DBInstanceIdentifier, "DBInstanceIdentifier")
-        check_creation(region, asked)
-        wanted = documents.new_storage(asked)
-        documents.check_limit(wanted["AllocatedStorage"], asked.get("MaxAllocatedStorage"))
-        asked["OptionGroupName"] = option_group_for(region, asked.get("OptionGroupName"))
-        name_key(region, asked)
-        name_insights_key(region, asked)
-        return {"DBInstance": show_database(region, put_new(region, identifier, asked, wanted))}
+        validate_create_params(region, asked)
+        storage_fields = storage.resolve_storage(asked)
+        storage.validate_max_allocated_storage(
+            storage_fields["AllocatedStorage"], asked.get("MaxAllocatedStorage")
+        )
+        asked["OptionGroupName"] = resolve_option_group_name(region, asked.get("OptionGroupName"))
+        resolve_kms_key_param(region, asked)
+        resolve_insights_kms_key(region, asked)
+        return {
+            "DBInstance": format_rds_instance(
+                region, store_new_instance(region, identifier, asked, storage_fields)
+            )
+        }
 
     def create_db_instance_read_replica(
-        self, *, DBInstanceIdentifier: str, SourceDBInstanceIdentifier: str | None = None, **asked: Any
+        self, *, DBInstanceIdentifier: str, SourceDBInstanceIdentifier: str | None = None, **params: Any
     ) -> dict[str, Any]:
         """Create an asynchronous, readable copy of an instance (FACTS 4.5)."""
         region = self.region
-        request_rules.REPLICATE.reject_unsupported(asked)
+        request_rules.CREATE_REPLICA_RULES.reject_unsupported(params)
         identifier = checked_name(DBInstanceIdentifier, "DBInstanceIdentifier")
-        check_values(region, asked)
+        validate_instance_params(region, params)
         if not SourceDBInstanceIdentifier:
             raise rules.invalid_parameter_value("The parameter SourceDBInstanceIdentifier must be provided.")
         source = get_instance(region, SourceDBInstanceIdentifier)
         name = source["DBInstanceIdentifier"]
-        if not is_database(source):
+        if not is_rds_instance(source):
             raise rules.invalid_parameter_combination(
                 f"{name} is a member of an Aurora cluster: add a reader with create-db-instance instead."
             )
-        if source_of(source) is not None:
-            raise rules.not_offered("A read replica of a read replica")
-        require(region, source, "available")
+        if replica_source(source) is not None:
+            raise validation.unsupported_error("A read replica of a read replica")
+        require_instance_status(region, source, "available")
         if not source["BackupRetentionPeriod"]:
             raise aws_error(
                 "InvalidDBInstanceStateFault",
@@ -75,30 +91,34 @@ class DatabaseActions(ModificationActions):
                 "To enable automated backups, use ModifyDBInstance to set the backup retention period "
                 "to a non-zero value.",
             )
-        if len(replicas_of(region.store, name)) >= QUOTAS["ReadReplicasPerMaster"]:
+        if len(find_read_replicas(region.store, name)) >= QUOTAS["ReadReplicasPerMaster"]:
             raise aws_error(
                 "InstanceQuotaExceededFault",
                 f"{name} has {QUOTAS['ReadReplicasPerMaster']} read replicas already.",
             )
         group = source["DBParameterGroups"][0]["DBParameterGroupName"]
-        if str(asked.get("DBParameterGroupName") or group).lower() != group:
+        if str(params.get("DBParameterGroupName") or group).lower() != group:
             raise rules.invalid_parameter_combination(
                 "A parameter group can't be specified during Read Replica creation for the following DB engine: "
                 "postgres"
             )
-        if asked.get("KmsKeyId") and not source["StorageEncrypted"]:
+        if params.get("KmsKeyId") and not source["StorageEncrypted"]:
             raise rules.invalid_parameter_combination(
                 "You cannot create an encrypted Read Replica from an unencrypted DB instance."
             )
-        name_key(region, asked)
-        asked.setdefault("DBInstanceClass", source["DBInstanceClass"])
-        name_insights_key(region, asked)
-        if options := option_group_for(region, asked.pop("OptionGroupName", None)):
-            asked["OptionGroupName"] = options
-        wanted = documents.new_storage(asked, source)
-        documents.check_limit(wanted["AllocatedStorage"], asked.get("MaxAllocatedStorage"))
+        resolve_kms_key_param(region, params)
+        params.setdefault("DBInstanceClass", source["DBInstanceClass"])
+        resolve_insights_kms_key(region, params)
+        if option_group := resolve_option_group_name(region, params.pop("OptionGroupName", None)):
+            params["OptionGroupName"] = option_group
+        storage_fields = storage.resolve_storage(params, source)
+        storage.validate_max_allocated_storage(
+            storage_fields["AllocatedStorage"], params.get("MaxAllocatedStorage")
+        )
         return {
-            "DBInstance": show_database(region, put_new(region, identifier, asked, wanted, source=source))
+            "DBInstance": format_rds_instance(
+                region, store_new_instance(region, identifier, params, storage_fields, source=source)
+            )
         }
 
     def promote_read_replica(
@@ -107,27 +127,27 @@ class DatabaseActions(ModificationActions):
         DBInstanceIdentifier: str,
         BackupRetentionPeriod: int = 1,
         PreferredBackupWindow: str | None = None,
-        **more: Any,
+        **params: Any,
     ) -> dict[str, Any]:
-        """Make a read replica independent, with the data that it has received so far."""
+        """Promote a read replica to a standalone instance, with the data that it has received so far."""
         region = self.region
-        request_rules.PROMOTE.reject_unsupported(more)
-        check_values(region, {"BackupRetentionPeriod": BackupRetentionPeriod})
+        request_rules.PROMOTE_RULES.reject_unsupported(params)
+        validate_instance_params(region, {"BackupRetentionPeriod": BackupRetentionPeriod})
         window = {"PreferredBackupWindow": PreferredBackupWindow} if PreferredBackupWindow else {}
 
-        def promoted(instance: Instance) -> None:
-            if source_of(instance) is None:
+        def promote(instance: Instance) -> None:
+            if replica_source(instance) is None:
                 raise aws_error(
                     "InvalidDBInstanceStateFault",
                     f"DB Instance {instance['DBInstanceIdentifier']} is not a read replica.",
                 )
-            require(region, instance, "available")
-            instance.update(windows(window, instance))
+            require_instance_status(region, instance, "available")
+            instance.update(resolve_windows(window, instance))
             instance["DBInstanceStatus"] = "modifying"
             instance["BackupRetentionPeriod"] = BackupRetentionPeriod
             instance["_lab"]["promote"] = True
 
-        return change(region, DBInstanceIdentifier, promoted)
+        return update_rds_instance(region, DBInstanceIdentifier, promote)
 
     def delete_db_instance(
         self,
@@ -135,13 +155,13 @@ class DatabaseActions(ModificationActions):
         DBInstanceIdentifier: str,
         SkipFinalSnapshot: bool = False,
         FinalDBSnapshotIdentifier: str | None = None,
-        **_recorded: object,
+        **_ignored: object,
     ) -> dict[str, Any]:
-        """Delete an instance, maybe after a last snapshot; its read replicas become independent."""
+        """Delete an instance, optionally after a final snapshot. Its read replicas are promoted."""
         region = self.region
 
-        def deleted(instance: Instance) -> None:
-            check_not_deleting(instance)
+        def delete(instance: Instance) -> None:
+            require_not_deleting(instance)
             if instance["DeletionProtection"]:
                 raise rules.invalid_parameter_combination(
                     "Cannot delete protected DB Instance, please disable deletion protection and try again."
@@ -150,7 +170,7 @@ class DatabaseActions(ModificationActions):
                 raise rules.invalid_parameter_combination(
                     "FinalDBSnapshotIdentifier cannot be specified when SkipFinalSnapshot is true."
                 )
-            if source_of(instance) is not None and FinalDBSnapshotIdentifier:
+            if replica_source(instance) is not None and FinalDBSnapshotIdentifier:
                 raise rules.invalid_parameter_combination(
                     "FinalDBSnapshotIdentifier can not be specified when deleting a replica instance."
                 )
@@ -159,21 +179,21 @@ class DatabaseActions(ModificationActions):
                     "FinalDBSnapshotIdentifier is required unless SkipFinalSnapshot is specified."
                 )
             if FinalDBSnapshotIdentifier:
-                require(region, instance, "available", "stopped")
-                self._last_snapshot(instance, FinalDBSnapshotIdentifier, "FinalDBSnapshotIdentifier")
-            elif not problem(region, instance):  # A failing instance may be deleted, too.
-                # Even if its snapshot can't be made; that then ends as failed.
-                require(region, instance, *DELETABLE)
+                require_instance_status(region, instance, "available", "stopped")
+                self._start_final_snapshot(instance, FinalDBSnapshotIdentifier, "FinalDBSnapshotIdentifier")
+            elif not failure_cause(region, instance):  # A failing instance may be deleted, too.
+                # An instance can be deleted while it is backing up. The snapshot then fails.
+                require_instance_status(region, instance, *DELETABLE_STATUSES)
             instance["DBInstanceStatus"] = "deleting"
 
-        return change(region, DBInstanceIdentifier, deleted)
+        return update_rds_instance(region, DBInstanceIdentifier, delete)
 
     def reboot_db_instance(self, *, DBInstanceIdentifier: str, ForceFailover: bool = False) -> dict[str, Any]:
         """Restart in place or, with ForceFailover, by a failover to the standby (Multi-AZ only)."""
         region = self.region
 
-        def rebooted(instance: Instance) -> None:
-            require(region, instance, "available")
+        def reboot(instance: Instance) -> None:
+            require_instance_status(region, instance, "available")
             identifier = instance["DBInstanceIdentifier"]
             if ForceFailover and not instance["MultiAZ"]:
                 raise rules.invalid_parameter_combination(
@@ -182,58 +202,61 @@ class DatabaseActions(ModificationActions):
             if ForceFailover and not instance["_lab"]["synchronous"]:
                 raise aws_error(
                     "InvalidDBInstanceStateFault",
-                    f"The standby of {identifier} is being made again: try again in a moment.",
+                    f"The standby of {identifier} is being rebuilt: try again in a moment.",
                 )
             instance["DBInstanceStatus"] = "rebooting"
             instance["_lab"]["restart"] = not ForceFailover
             if ForceFailover:
                 record_failover(region, instance, planned=True)
 
-        return change(region, DBInstanceIdentifier, rebooted)
+        return update_rds_instance(region, DBInstanceIdentifier, reboot)
 
     def stop_db_instance(
-        self, *, DBInstanceIdentifier: str, DBSnapshotIdentifier: str | None = None, **more: Any
+        self, *, DBInstanceIdentifier: str, DBSnapshotIdentifier: str | None = None, **params: Any
     ) -> dict[str, Any]:
-        """Stop an instance without replicas that isn't one, maybe after a snapshot; its storage stays."""
-        region = self.region
-        request_rules.STOP.reject_unsupported(more)
+        """Stop an instance, optionally after a snapshot, and keep its storage.
 
-        def stopped(instance: Instance) -> None:
-            _require_own(instance, "stopping")
+        Read replicas and their sources can't be stopped.
+        """
+        region = self.region
+        request_rules.STOP_RULES.reject_unsupported(params)
+
+        def stop(instance: Instance) -> None:
+            _require_rds_instance(instance, "stopping")
             identifier = instance["DBInstanceIdentifier"]
-            if source_of(instance) or replicas_of(region.store, identifier):
+            if replica_source(instance) or find_read_replicas(region.store, identifier):
                 raise aws_error(
                     "InvalidDBInstanceStateFault",
                     f"{identifier} cannot be stopped: it is a read replica, or the source of one.",
                 )
-            require(region, instance, "available")
+            require_instance_status(region, instance, "available")
             if DBSnapshotIdentifier:
-                self._last_snapshot(instance, DBSnapshotIdentifier, "DBSnapshotIdentifier")
+                self._start_final_snapshot(instance, DBSnapshotIdentifier, "DBSnapshotIdentifier")
             instance["DBInstanceStatus"] = "stopping"
 
-        return change(region, DBInstanceIdentifier, stopped)
+        return update_rds_instance(region, DBInstanceIdentifier, stop)
 
-    def start_db_instance(self, *, DBInstanceIdentifier: str, **more: Any) -> dict[str, Any]:
-        request_rules.START.reject_unsupported(more)
+    def start_db_instance(self, *, DBInstanceIdentifier: str, **params: Any) -> dict[str, Any]:
+        request_rules.START_RULES.reject_unsupported(params)
 
-        def started(instance: Instance) -> None:
-            _require_own(instance, "starting")
-            require(self.region, instance, "stopped")
+        def start(instance: Instance) -> None:
+            _require_rds_instance(instance, "starting")
+            require_instance_status(self.region, instance, "stopped")
             instance["DBInstanceStatus"] = "starting"
 
-        return change(self.region, DBInstanceIdentifier, started)
+        return update_rds_instance(self.region, DBInstanceIdentifier, start)
 
-    def _last_snapshot(self, instance: Instance, name: str, parameter: str) -> None:
-        """Start a snapshot that the instance's stop or deletion waits for. Inside a transaction."""
-        snapshot = put_manual(self.region, checked_name(name, parameter, 255), instance, None)
+    def _start_final_snapshot(self, instance: Instance, name: str, param_name: str) -> None:
+        """Start the snapshot that a stop or deletion waits for. Call this inside a transaction."""
+        snapshot = store_manual_snapshot(self.region, checked_name(name, param_name, 255), instance, None)
         instance["_lab"]["final_snapshot"] = snapshot["DBSnapshotIdentifier"]
-        begin(self.region, snapshot)
+        start_snapshot(self.region, snapshot)
 
 
-def _require_own(instance: Instance, what: str) -> None:
-    """Refuse an action that Aurora only has for whole clusters."""
-    if not is_database(instance):
+def _require_rds_instance(instance: Instance, operation: str) -> None:
+    """Reject an Aurora instance, because Aurora stops and starts only whole clusters."""
+    if not is_rds_instance(instance):
         raise rules.invalid_parameter_combination(
-            f"{instance['Engine']} DB instances are not eligible for {what}: "
-            f"use {what.removesuffix('ping').removesuffix('ing')}-db-cluster."
+            f"{instance['Engine']} DB instances are not eligible for {operation}: "
+            f"use {operation.removesuffix('ping').removesuffix('ing')}-db-cluster."
         )

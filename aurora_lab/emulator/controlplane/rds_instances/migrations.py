@@ -1,7 +1,7 @@
-"""RestoreDBClusterFromSnapshot with the ARN of a DB snapshot: an RDS database becomes an Aurora cluster.
+"""Migrates an RDS instance to Aurora: RestoreDBClusterFromSnapshot with the ARN of a DB snapshot.
 
-Both kinds of snapshots have the same format. Only Aurora's functions are missing in the volume:
-`dataplane/system_objects.py` adds them when its first writer starts.
+DB snapshots and cluster snapshots have the same format. The volume only lacks Aurora's SQL functions, which
+`dataplane/system_objects.py` adds when the first writer starts.
 """
 
 from __future__ import annotations
@@ -10,26 +10,30 @@ from pathlib import Path
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.clusters.actions import put_new_cluster
-from aurora_lab.emulator.controlplane.clusters.documents import new_folder, show_cluster
-from aurora_lab.emulator.controlplane.clusters.requests import FROM_SNAPSHOT, unusual
-from aurora_lab.emulator.controlplane.clusters.restores import merged
-from aurora_lab.emulator.controlplane.metadata.engines import check_engine
-from aurora_lab.emulator.controlplane.rds_instances.snapshot_actions import get_snapshot
-from aurora_lab.emulator.controlplane.rds_instances.snapshots import (
-    MIGRATIONS,
-    DatabaseSnapshots,
-    sweep_migrations,
+from aurora_lab.emulator.controlplane.clusters.actions import store_new_cluster
+from aurora_lab.emulator.controlplane.clusters.documents import format_cluster
+from aurora_lab.emulator.controlplane.clusters.request_rules import (
+    RESTORE_FROM_SNAPSHOT,
+    without_no_op_values,
 )
-from aurora_lab.emulator.controlplane.rds_instances.worker import export_moment
+from aurora_lab.emulator.controlplane.clusters.restores import build_restore_params
+from aurora_lab.emulator.controlplane.clusters.snapshot_documents import new_snapshot_folder_name
+from aurora_lab.emulator.controlplane.metadata.engines import require_aurora_engine
+from aurora_lab.emulator.controlplane.rds_instances.controller import export_point_in_time
+from aurora_lab.emulator.controlplane.rds_instances.snapshot_actions import get_db_snapshot
+from aurora_lab.emulator.controlplane.rds_instances.snapshots import (
+    MIGRATIONS_FOLDER,
+    RdsSnapshotController,
+    remove_stale_migration_images,
+)
 from aurora_lab.emulator.controlplane.resources.documents import ClusterSnapshot, InstanceSnapshot
-from aurora_lab.emulator.controlplane.state.common import ENGINE as AURORA
-from aurora_lab.emulator.controlplane.state.common import identifier as checked_name
+from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL as AURORA
 from aurora_lab.emulator.controlplane.state.common import invalid_parameter_combination
-from aurora_lab.emulator.controlplane.state.keys import require_key
-from aurora_lab.emulator.controlplane.state.part import Actions
+from aurora_lab.emulator.controlplane.state.component import Actions
+from aurora_lab.emulator.controlplane.state.kms_keys import require_accessible_key
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.store import picked
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier as checked_name
+from aurora_lab.emulator.controlplane.store import pick_fields
 from aurora_lab.emulator.dataplane.images import copy_image
 
 
@@ -39,53 +43,56 @@ class MigrationActions(Actions):
     ) -> dict[str, Any]:
         """Create a cluster with the data of an RDS DB instance."""
         region = self.region
-        FROM_SNAPSHOT.reject_unsupported(unusual(asked))
+        RESTORE_FROM_SNAPSHOT.reject_unsupported(without_no_op_values(asked))
         identifier = checked_name(DBClusterIdentifier, "DBClusterIdentifier")
         if Engine != AURORA:
-            check_engine(Engine)
+            require_aurora_engine(Engine)
             raise invalid_parameter_combination(
                 f"A DB snapshot of PostgreSQL cannot be restored as {Engine}."
             )
-        snapshot = get_snapshot(region, SnapshotIdentifier)
+        snapshot = get_db_snapshot(region, SnapshotIdentifier)
         if snapshot["Status"] != "available":
             raise aws_error(
                 "InvalidDBSnapshotStateFault",
                 f"The snapshot {snapshot['DBSnapshotIdentifier']} is in {snapshot['Status']} state: "
                 "it must be available.",
             )
-        require_key(region, snapshot)
-        source = _as_of_a_cluster(snapshot)
+        require_accessible_key(region, snapshot)
+        source = _as_cluster_snapshot(snapshot)
         database = snapshot["_lab"]["database"]
-        wanted = merged(region, source, {"Port": snapshot["Port"], **asked}, database)
-        sweep_migrations(region)
-        folder = f"{MIGRATIONS}/{new_folder()}"
-        _prepare(region, snapshot, region.home.bucket / folder)
+        cluster_params = build_restore_params(region, source, {"Port": snapshot["Port"], **asked}, database)
+        remove_stale_migration_images(region)
+        folder = f"{MIGRATIONS_FOLDER}/{new_snapshot_folder_name()}"
+        _prepare_cluster_image(region, snapshot, region.home.bucket / folder)
         restore = {"folder": folder, "until": snapshot["_lab"].get("at")}
-        cluster = put_new_cluster(region, identifier, wanted, restore)
-        return {"DBCluster": show_cluster(region, cluster)}
+        cluster = store_new_cluster(region, identifier, cluster_params, restore)
+        return {"DBCluster": format_cluster(region, cluster)}
 
 
-def _as_of_a_cluster(snapshot: InstanceSnapshot) -> ClusterSnapshot:
-    """A DB snapshot in the form of a cluster snapshot, as far as a restore needs it."""
-    found: ClusterSnapshot = {
+def _as_cluster_snapshot(snapshot: InstanceSnapshot) -> ClusterSnapshot:
+    """Convert the fields of a DB snapshot that a cluster restore needs."""
+    converted: ClusterSnapshot = {
         "BackupRetentionPeriod": snapshot["_lab"].get("retention") or 1,
         "EngineVersion": snapshot["EngineVersion"],
         "MasterUsername": snapshot["MasterUsername"],
         "StorageEncrypted": snapshot["Encrypted"],
         "_lab": snapshot["_lab"],
     }
-    found.update(picked(snapshot, ("KmsKeyId",)))
-    return found
+    converted.update(pick_fields(snapshot, ("KmsKeyId",)))
+    return converted
 
 
-def _prepare(region: RegionState, snapshot: InstanceSnapshot, target: Path) -> None:
-    """Make an image of a DB snapshot that an Aurora cluster can start from."""
+def _prepare_cluster_image(region: RegionState, snapshot: InstanceSnapshot, target: Path) -> None:
+    """Copy a DB snapshot to `target` as an image that an Aurora cluster can start from."""
     region.runtime.make_folder(target.parent)
     private = snapshot["_lab"]
     if snapshot["SnapshotType"] == "automated":
-        # For an automated snapshot, which is a point in time in the instance's backup.
-        export_moment(region, private["plane"], snapshot["DBInstanceIdentifier"], target, private["at"])
+        # An automated snapshot is only a point in time in the instance's continuous backup.
+        export_point_in_time(
+            region, private["plane"], snapshot["DBInstanceIdentifier"], target, private["at"]
+        )
     else:
-        copy_image(region.runtime, region.part(DatabaseSnapshots).folder(snapshot), target)
-    # It says which servers commits wait for, and PostgreSQL reads it last. The snapshot's own file stays.
+        copy_image(region.runtime, region.component(RdsSnapshotController).image_folder(snapshot), target)
+    # Empty this file in the copy: it names the synchronous standbys, and PostgreSQL reads it last. The snapshot's own
+    # file is unchanged.
     region.runtime.write(target / "base" / "postgresql.auto.conf", "", flush=True)

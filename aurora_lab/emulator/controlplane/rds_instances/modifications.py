@@ -1,6 +1,7 @@
-"""ModifyDBInstance for RDS for PostgreSQL: some values change at once, others in the maintenance window.
+"""ModifyDBInstance for RDS for PostgreSQL.
 
-Pending changes wait for the maintenance window, or for a call with ApplyImmediately.
+Some values change immediately. The others stay pending until the maintenance window opens or a request sets
+ApplyImmediately.
 """
 
 from __future__ import annotations
@@ -10,42 +11,48 @@ from time import time
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.clusters.actions import listen
-from aurora_lab.emulator.controlplane.clusters.documents import (
-    changed_exports,
-    name_insights_key,
-    security_groups,
-    set_insights,
-    set_monitoring,
+from aurora_lab.emulator.controlplane.clusters.actions import listen_on_port
+from aurora_lab.emulator.controlplane.clusters.documents import format_security_groups
+from aurora_lab.emulator.controlplane.clusters.monitoring import (
+    merge_log_exports,
+    resolve_insights_kms_key,
+    set_enhanced_monitoring,
+    set_performance_insights,
 )
-from aurora_lab.emulator.controlplane.metadata.option_groups import option_group_for
-from aurora_lab.emulator.controlplane.rds_instances import documents
-from aurora_lab.emulator.controlplane.rds_instances.changes import change, require
-from aurora_lab.emulator.controlplane.rds_instances.documents import (
-    check_values,
-    membership,
-    other_zone,
-    parameter_group,
-    windows,
+from aurora_lab.emulator.controlplane.metadata.option_groups import resolve_option_group_name
+from aurora_lab.emulator.controlplane.rds_instances import storage
+from aurora_lab.emulator.controlplane.rds_instances.documents import next_zone, option_group_membership
+from aurora_lab.emulator.controlplane.rds_instances.events import (
+    emit_instance_event,
+    emit_modification_started,
 )
-from aurora_lab.emulator.controlplane.rds_instances.notices import begin_changes, notify
-from aurora_lab.emulator.controlplane.rds_instances.request_rules import MODIFY
+from aurora_lab.emulator.controlplane.rds_instances.persistence import (
+    require_instance_status,
+    update_rds_instance,
+)
+from aurora_lab.emulator.controlplane.rds_instances.request_rules import MODIFY_RULES
+from aurora_lab.emulator.controlplane.rds_instances.validation import (
+    resolve_parameter_group,
+    validate_instance_params,
+)
+from aurora_lab.emulator.controlplane.rds_instances.windows import resolve_windows
 from aurora_lab.emulator.controlplane.resources.documents import (
     INSTANCE,
     Instance,
+    find_read_replicas,
     move_tags,
-    replicas_of,
-    source_of,
+    replica_source,
 )
 from aurora_lab.emulator.controlplane.state import common as rules
-from aurora_lab.emulator.controlplane.state.common import identifier as checked_name
-from aurora_lab.emulator.controlplane.state.common import major
-from aurora_lab.emulator.controlplane.state.part import Actions
+from aurora_lab.emulator.controlplane.state import validation
+from aurora_lab.emulator.controlplane.state.common import major_version
+from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.store import picked
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier as checked_name
+from aurora_lab.emulator.controlplane.store import pick_fields
 from aurora_lab.emulator.endpoints import names
 
-AT_ONCE = {
+IMMEDIATE_PARAMS = {
     "AutoMinorVersionUpgrade": "AutoMinorVersionUpgrade",
     "CopyTagsToSnapshot": "CopyTagsToSnapshot",
     "DeletionProtection": "DeletionProtection",
@@ -54,36 +61,36 @@ AT_ONCE = {
     "PromotionTier": "PromotionTier",
     "PubliclyAccessible": "PubliclyAccessible",
 }
-"""Parameters that always take effect at once, with the names of the instance's fields."""
-PENDING = {
+"""Request parameters that always apply immediately, mapped to the document's field names."""
+DEFERRED_PARAMS = {
     "DBInstanceClass": "DBInstanceClass",
     "MultiAZ": "MultiAZ",
 }
-"""Parameters that wait for the maintenance window without ApplyImmediately; so do storage and identifier."""
+"""Parameters that wait for the maintenance window unless ApplyImmediately is set, like storage and identifier."""
 
 
-class ModificationActions(Actions):
+class RdsInstanceModifyActions(Actions):
     def modify_db_instance(
-        self, *, DBInstanceIdentifier: str, ApplyImmediately: bool = False, **asked: Any
+        self, *, DBInstanceIdentifier: str, ApplyImmediately: bool = False, **params: Any
     ) -> dict[str, Any]:
         region = self.region
-        MODIFY.reject_unsupported(asked)
-        name_insights_key(region, asked)
+        MODIFY_RULES.reject_unsupported(params)
+        resolve_insights_kms_key(region, params)
 
-        def modified(instance: Instance) -> None:
-            _check_version(instance, asked.get("EngineVersion"))
-            require(region, instance, "available")
-            how = {"ApplyImmediately": ApplyImmediately}
-            rules.require_change({**asked, **how}, instance["PendingModifiedValues"])
-            check_values(region, asked)
-            _change_at_once(region, instance, asked)
-            _change_groups(region, instance, asked)
-            instance["PendingModifiedValues"] = pending = _pending(region, instance, asked)
+        def modify(instance: Instance) -> None:
+            _reject_version_change(instance, params.get("EngineVersion"))
+            require_instance_status(region, instance, "available")
+            timing = {"ApplyImmediately": ApplyImmediately}
+            validation.require_modification({**params, **timing}, instance["PendingModifiedValues"])
+            validate_instance_params(region, params)
+            _apply_immediate_params(region, instance, params)
+            _apply_group_params(region, instance, params)
+            instance["PendingModifiedValues"] = pending = _merge_pending_values(region, instance, params)
             if ApplyImmediately and pending:
-                _apply(region, instance)
-            _restart_for_port(region, instance, asked.get("DBPortNumber"))
-            if (password := asked.get("MasterUserPassword")) is not None:
-                if source_of(instance) is not None:
+                _apply_pending_values(region, instance)
+            _change_port(region, instance, params.get("DBPortNumber"))
+            if (password := params.get("MasterUserPassword")) is not None:
+                if replica_source(instance) is not None:
                     raise rules.invalid_parameter_combination(
                         "The password of a read replica is its source's: change it there."
                     )
@@ -91,33 +98,34 @@ class ModificationActions(Actions):
                 instance["PendingModifiedValues"]["MasterUserPassword"] = "****"
                 instance["DBInstanceStatus"] = "modifying"
 
-        return change(region, DBInstanceIdentifier, modified)
+        return update_rds_instance(region, DBInstanceIdentifier, modify)
 
 
-def _check_version(instance: Instance, version: str | None) -> None:
-    """Raises InvalidParameterCombination: here, clusters can be upgraded, but RDS instances can't."""
-    has = instance["EngineVersion"]
-    if version not in (None, has, major(has)):
+def _reject_version_change(instance: Instance, version: str | None) -> None:
+    """Raise InvalidParameterCombination for another version: the lab upgrades clusters, but not RDS instances."""
+    current = instance["EngineVersion"]
+    if version not in (None, current, major_version(current)):
         raise rules.invalid_parameter_combination(
-            f"{instance['DBInstanceIdentifier']} has PostgreSQL {has}, and this local region upgrades no RDS instance: "
+            f"{instance['DBInstanceIdentifier']} has PostgreSQL {current}, and this local region cannot upgrade "
+            "RDS instances: "
             f"create one with EngineVersion {version}, and copy the data with pg_dump."
         )
 
 
-def _change_at_once(region: RegionState, instance: Instance, asked: Mapping[str, Any]) -> None:
-    instance.update(_renamed(asked, AT_ONCE))
-    set_monitoring(instance, asked)
-    set_insights(region, instance, asked)
-    instance.update(windows(asked, instance))
-    if (authority := asked.get("CACertificateIdentifier")) is not None:
+def _apply_immediate_params(region: RegionState, instance: Instance, params: Mapping[str, Any]) -> None:
+    instance.update(_params_to_fields(params, IMMEDIATE_PARAMS))
+    set_enhanced_monitoring(instance, params)
+    set_performance_insights(region, instance, params)
+    instance.update(resolve_windows(params, instance))
+    if (authority := params.get("CACertificateIdentifier")) is not None:
         instance["CACertificateIdentifier"] = authority
         instance["CertificateDetails"] = {"CAIdentifier": authority}
-    if asked.get("VpcSecurityGroupIds"):
-        instance["VpcSecurityGroups"] = security_groups(asked["VpcSecurityGroupIds"])
-    if (logs := asked.get("CloudwatchLogsExportConfiguration")) is not None:
-        instance["EnabledCloudwatchLogsExports"] = sorted(changed_exports(instance, logs))
-    if (days := asked.get("BackupRetentionPeriod")) is not None:
-        if not days and replicas_of(region.store, instance["DBInstanceIdentifier"]):
+    if params.get("VpcSecurityGroupIds"):
+        instance["VpcSecurityGroups"] = format_security_groups(params["VpcSecurityGroupIds"])
+    if (logs := params.get("CloudwatchLogsExportConfiguration")) is not None:
+        instance["EnabledCloudwatchLogsExports"] = sorted(merge_log_exports(instance, logs))
+    if (days := params.get("BackupRetentionPeriod")) is not None:
+        if not days and find_read_replicas(region.store, instance["DBInstanceIdentifier"]):
             raise rules.invalid_parameter_combination(
                 "BackupRetentionPeriod cannot be 0 while the instance has read replicas."
             )
@@ -125,26 +133,26 @@ def _change_at_once(region: RegionState, instance: Instance, asked: Mapping[str,
             instance["BackupRetentionPeriod"] = days
 
 
-def _renamed(asked: Mapping[str, Any], names: Mapping[str, str]) -> Any:
-    """The requested values, under the names of the document's fields."""
-    return {shown: asked[name] for name, shown in names.items() if asked.get(name) is not None}
+def _params_to_fields(params: Mapping[str, Any], field_names: Mapping[str, str]) -> Any:
+    """Return the requested values, keyed by the document's field names."""
+    return {field: params[name] for name, field in field_names.items() if params.get(name) is not None}
 
 
-def _change_groups(region: RegionState, instance: Instance, asked: Mapping[str, Any]) -> None:
+def _apply_group_params(region: RegionState, instance: Instance, params: Mapping[str, Any]) -> None:
     name = instance["DBInstanceIdentifier"]
-    if (wanted := asked.get("DBParameterGroupName")) is not None:
-        group = parameter_group(region, instance["EngineVersion"], wanted)
+    if (requested := params.get("DBParameterGroupName")) is not None:
+        group = resolve_parameter_group(region, instance["EngineVersion"], requested)
         if group != instance["DBParameterGroups"][0]["DBParameterGroupName"]:
             # Its parameters take effect at the next reboot (API `ModifyDBInstance`).
             instance["DBParameterGroups"] = [
                 {"DBParameterGroupName": group, "ParameterApplyStatus": "pending-reboot"}
             ]
-            notify(region, "RDS-EVENT-0011", name, name=group)
-    if options := option_group_for(region, asked.get("OptionGroupName")):
-        instance["OptionGroupMemberships"] = [membership(options)]
-    subnets = str(asked.get("DBSubnetGroupName") or "").lower()
-    has = instance.get("DBSubnetGroup", {}).get("DBSubnetGroupName", "default")
-    if subnets and subnets != has:
+            emit_instance_event(region, "RDS-EVENT-0011", name, name=group)
+    if option_group := resolve_option_group_name(region, params.get("OptionGroupName")):
+        instance["OptionGroupMemberships"] = [option_group_membership(option_group)]
+    subnets = str(params.get("DBSubnetGroupName") or "").lower()
+    current_subnets = instance.get("DBSubnetGroup", {}).get("DBSubnetGroupName", "default")
+    if subnets and subnets != current_subnets:
         raise aws_error(
             "InvalidVPCNetworkStateFault",
             f"You cannot move DB instance {name} to subnet group {subnets}. The specified DB subnet group and DB "
@@ -153,101 +161,104 @@ def _change_groups(region: RegionState, instance: Instance, asked: Mapping[str, 
         )
 
 
-def _pending(region: RegionState, instance: Instance, asked: Mapping[str, Any]) -> Any:
-    """All pending changes, old and new, without values that the instance already has."""
+def _merge_pending_values(region: RegionState, instance: Instance, params: Mapping[str, Any]) -> Any:
+    """Return the existing and the newly requested pending values, without those that the instance already has.
+
+    MaxAllocatedStorage is never pending, so it is set on `instance` directly.
+    """
     pending: dict[str, Any] = {**instance["PendingModifiedValues"]}
     pending.pop("MasterUserPassword", None)
-    pending |= _renamed(asked, PENDING)
-    if pending.get("MultiAZ") and source_of(instance) is not None:
-        raise rules.not_offered("A Multi-AZ read replica")
-    days = asked.get("BackupRetentionPeriod")
+    pending |= _params_to_fields(params, DEFERRED_PARAMS)
+    if pending.get("MultiAZ") and replica_source(instance) is not None:
+        raise validation.unsupported_error("A Multi-AZ read replica")
+    days = params.get("BackupRetentionPeriod")
     if days is not None:
-        # A change from or to 0 waits, any other takes effect at once (API).
+        # A change from or to 0 is deferred. Any other change applies immediately (API).
         pending["BackupRetentionPeriod"] = days
-    if any(asked.get(name) is not None for name in documents.STORAGE_NAMES):
-        waiting = {
+    if any(params.get(name) is not None for name in storage.STORAGE_FIELDS):
+        pending_storage = {
             name: pending[name]
-            for name in documents.STORAGE_NAMES
-            if name in pending and asked.get(name) is None
+            for name in storage.STORAGE_FIELDS
+            if name in pending and params.get(name) is None
         }
-        wanted = documents.changed_storage({**instance, **waiting}, asked)
-        if any(instance.get(name) != value for name, value in wanted.items()):
-            documents.check_interval(region, instance)
-        pending |= wanted
-    limit = asked.get("MaxAllocatedStorage")
+        new_storage = storage.resolve_storage_change({**instance, **pending_storage}, params)
+        if any(instance.get(name) != value for name, value in new_storage.items()):
+            storage.require_no_recent_change(region, instance)
+        pending |= new_storage
+    limit = params.get("MaxAllocatedStorage")
     size: int = pending.get("AllocatedStorage") or instance["AllocatedStorage"]
     if limit == size:
-        # This value turns it off (RUG `USER_PIOPS.Autoscaling`).
+        # A limit equal to the size turns storage autoscaling off (RUG `USER_PIOPS.Autoscaling`).
         instance.pop("MaxAllocatedStorage", None)
     elif limit is not None:
-        documents.check_limit(size, limit)
+        storage.validate_max_allocated_storage(size, limit)
         instance["MaxAllocatedStorage"] = limit
-    if (new := asked.get("NewDBInstanceIdentifier")) is not None:
-        pending["DBInstanceIdentifier"] = checked_name(new, "NewDBInstanceIdentifier")
-        _check_free(region, instance, pending["DBInstanceIdentifier"])
+    if (new_identifier := params.get("NewDBInstanceIdentifier")) is not None:
+        pending["DBInstanceIdentifier"] = checked_name(new_identifier, "NewDBInstanceIdentifier")
+        _require_unused_identifier(region, instance, pending["DBInstanceIdentifier"])
     return {name: value for name, value in pending.items() if instance.get(name) != value}
 
 
-def _apply(region: RegionState, instance: Instance) -> None:
-    """Apply the pending values to the document; the worker then does the rest."""
+def _apply_pending_values(region: RegionState, instance: Instance) -> None:
+    """Move the pending values into the document. The controller then changes the servers."""
     pending, instance["PendingModifiedValues"] = instance["PendingModifiedValues"], {}
-    new = pending.pop("DBInstanceIdentifier", None)
-    if "StorageType" in pending and pending["StorageType"] not in (*documents.PROVISIONED, "gp3"):
+    new_identifier = pending.pop("DBInstanceIdentifier", None)
+    if "StorageType" in pending and pending["StorageType"] not in (*storage.MAX_IOPS_PER_GIB, "gp3"):
         instance.pop("Iops", None)
     if pending.get("StorageType", "gp3") != "gp3":
         instance.pop("StorageThroughput", None)
-    instance["_lab"]["change"] = begin_changes(region, instance["DBInstanceIdentifier"], pending)
+    instance["_lab"]["change"] = emit_modification_started(region, instance["DBInstanceIdentifier"], pending)
     if "DBInstanceClass" in pending:
         instance["_lab"]["restart"] = True
-    instance.update(picked(pending, pending))
-    if any(name in pending for name in documents.STORAGE_NAMES):
+    instance.update(pick_fields(pending, pending))
+    if any(name in pending for name in storage.STORAGE_FIELDS):
         instance["_lab"]["storage_changed_at"] = time()
     instance["DBInstanceStatus"] = "modifying"
     if pending.get("MultiAZ"):
-        instance["SecondaryAvailabilityZone"] = other_zone(region, instance["AvailabilityZone"])
+        instance["SecondaryAvailabilityZone"] = next_zone(region, instance["AvailabilityZone"])
     elif "MultiAZ" in pending:
         instance.pop("SecondaryAvailabilityZone", None)
-    if new is not None:
-        _rename(region, instance, new)
+    if new_identifier is not None:
+        _rename_instance(region, instance, new_identifier)
 
 
-def apply_in_window(region: RegionState, identifier: str) -> None:
-    """Apply the pending values of an available instance, because its maintenance window is open."""
+def apply_pending_modifications(region: RegionState, identifier: str) -> None:
+    """Apply an available instance's pending values. Called while its maintenance window is open."""
 
-    def applied(instance: Instance) -> None:
+    def apply(instance: Instance) -> None:
         pending = instance["PendingModifiedValues"]
         if region.store.get(INSTANCE, pending.get("DBInstanceIdentifier", "")) is not None:
             # Another instance has taken the name since the request.
             del pending["DBInstanceIdentifier"]
         if pending and instance["DBInstanceStatus"] == "available":
-            _apply(region, instance)
+            _apply_pending_values(region, instance)
 
-    change(region, identifier, applied)
+    update_rds_instance(region, identifier, apply)
 
 
-def _restart_for_port(region: RegionState, instance: Instance, port: int | None) -> None:
-    """Set a new port, which restarts the database whatever ApplyImmediately says (API)."""
+def _change_port(region: RegionState, instance: Instance, port: int | None) -> None:
+    """Set a new port. This restarts the instance regardless of ApplyImmediately (API)."""
     if port is not None and port != instance["Endpoint"]["Port"]:
-        listen(region, port)
+        listen_on_port(region, port)
         instance["Endpoint"]["Port"] = port
         instance["DBInstanceStatus"] = "modifying"
         instance["_lab"]["restart"] = True
 
 
-def _check_free(region: RegionState, instance: Instance, new: str) -> None:
-    if region.store.get(INSTANCE, new) and new != instance["DBInstanceIdentifier"]:
+def _require_unused_identifier(region: RegionState, instance: Instance, new_identifier: str) -> None:
+    if region.store.get(INSTANCE, new_identifier) and new_identifier != instance["DBInstanceIdentifier"]:
         raise aws_error("DBInstanceAlreadyExistsFault", "DB instance already exists")
 
 
-def _rename(region: RegionState, instance: Instance, new: str) -> None:
-    """Give an instance another identifier, and so another endpoint; it reboots."""
-    _check_free(region, instance, new)
-    old, old_arn = instance["DBInstanceIdentifier"], instance["DBInstanceArn"]
-    instance["DBInstanceIdentifier"] = new
-    instance["DBInstanceArn"] = region.arn("db", new)
-    instance["Endpoint"]["Address"] = names.instance_endpoint(new, region.dns_id, region.name)
+def _rename_instance(region: RegionState, instance: Instance, new_identifier: str) -> None:
+    """Change an instance's identifier, ARN and endpoint, and schedule a restart."""
+    _require_unused_identifier(region, instance, new_identifier)
+    old_identifier, old_arn = instance["DBInstanceIdentifier"], instance["DBInstanceArn"]
+    instance["DBInstanceIdentifier"] = new_identifier
+    instance["DBInstanceArn"] = region.arn("db", new_identifier)
+    instance["Endpoint"]["Address"] = names.instance_endpoint(new_identifier, region.dns_id, region.name)
     instance["_lab"]["restart"] = True
     move_tags(region.store, old_arn, instance["DBInstanceArn"])
-    for replica in replicas_of(region.store, old):
-        replica["ReadReplicaSourceDBInstanceIdentifier"] = new
+    for replica in find_read_replicas(region.store, old_identifier):
+        replica["ReadReplicaSourceDBInstanceIdentifier"] = new_identifier
         region.store.put(INSTANCE, replica["DBInstanceIdentifier"], replica)

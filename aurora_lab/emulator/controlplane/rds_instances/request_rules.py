@@ -1,4 +1,4 @@
-"""How each request parameter for RDS for PostgreSQL is treated (see `RequestRules`)."""
+"""The implemented, stored-only and rejected request parameters of RDS for PostgreSQL (see `RequestRules`)."""
 
 from __future__ import annotations
 
@@ -8,14 +8,14 @@ from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
 
 PRODUCT = "RDS for PostgreSQL"
 
-DIRECTORY = "no server here can join a directory"
-SECRETS = "passwords are not managed by Secrets Manager here"
-OTHER_ENGINE = "PostgreSQL has no such thing"
-CUSTOM = "it is for RDS Custom"
+NO_DIRECTORY_SERVICE = "no server here can join a directory"
+NO_SECRETS_MANAGER = "passwords are not managed by Secrets Manager here"
+NOT_IN_POSTGRESQL = "PostgreSQL has no such thing"
+RDS_CUSTOM_ONLY = "it is for RDS Custom"
 NO_RESERVATION = "there is no capacity to reserve"
-NO_AUTOMATED = "the continuous backup of an instance has no tags of its own here"
+NO_BACKUP_TAGS = "the continuous backup of an instance has no tags of its own here"
 
-_OF_DIRECTORIES: Final = dict.fromkeys(
+_DIRECTORY_PARAMS: Final = dict.fromkeys(
     [
         "Domain",
         "DomainAuthSecretArn",
@@ -24,27 +24,30 @@ _OF_DIRECTORIES: Final = dict.fromkeys(
         "DomainIAMRoleName",
         "DomainOu",
     ],
-    DIRECTORY,
+    NO_DIRECTORY_SERVICE,
 )
-_OF_HARDWARE: Final = {
-    "AdditionalStorageVolumes": OTHER_ENGINE,
+_HARDWARE_PARAMS: Final = {
+    "AdditionalStorageVolumes": NOT_IN_POSTGRESQL,
     "DBCapacityReservationIdentifier": NO_RESERVATION,
     "DedicatedLogVolume": "an instance has one volume here",
     "EnableCustomerOwnedIp": "there are no Outposts",
-    "ProcessorFeatures": OTHER_ENGINE,
-    "TagSpecifications": NO_AUTOMATED,
+    "ProcessorFeatures": NOT_IN_POSTGRESQL,
+    "TagSpecifications": NO_BACKUP_TAGS,
 }
-_OF_SECRETS: Final = {"ManageMasterUserPassword": SECRETS, "MasterUserSecretKmsKeyId": SECRETS}
-_OF_TDE: Final = dict.fromkeys(["TdeCredentialArn", "TdeCredentialPassword"], OTHER_ENGINE)
+_SECRET_PARAMS: Final = {
+    "ManageMasterUserPassword": NO_SECRETS_MANAGER,
+    "MasterUserSecretKmsKeyId": NO_SECRETS_MANAGER,
+}
+_TDE_PARAMS: Final = dict.fromkeys(["TdeCredentialArn", "TdeCredentialPassword"], NOT_IN_POSTGRESQL)
 
-_RECORDED: Final = """
+_COMMON_STORED_PARAMS: Final = """
     AutoMinorVersionUpgrade CACertificateIdentifier DatabaseInsightsMode
     MaxAllocatedStorage MonitoringInterval MonitoringRoleArn NetworkType
     PerformanceInsightsKMSKeyId PerformanceInsightsRetentionPeriod PubliclyAccessible StorageThroughput
 """
-"""The rules that creating an instance, changing it and making a replica share."""
+"""Parameters that are only stored when an instance is created, modified or replicated."""
 
-CREATE: Final = RequestRules(
+CREATE_RULES: Final = RequestRules(
     "CreateDBInstance",
     applied="""
         DBInstanceIdentifier DBInstanceClass Engine EngineVersion DBName MasterUsername MasterUserPassword Port
@@ -54,25 +57,25 @@ CREATE: Final = RequestRules(
         PreferredBackupWindow PreferredMaintenanceWindow Tags VpcSecurityGroupIds
     """,
     recorded=f"""
-        {_RECORDED} BackupTarget EngineLifecycleSupport LicenseModel PromotionTier
+        {_COMMON_STORED_PARAMS} BackupTarget EngineLifecycleSupport LicenseModel PromotionTier
         StorageEncrypted
     """,
     refused={
-        **_OF_DIRECTORIES,
-        **_OF_HARDWARE,
-        **_OF_SECRETS,
-        **_OF_TDE,
+        **_DIRECTORY_PARAMS,
+        **_HARDWARE_PARAMS,
+        **_SECRET_PARAMS,
+        **_TDE_PARAMS,
         "CharacterSetName": "a database has the encoding that CREATE DATABASE gives it",
-        "CustomIamInstanceProfile": CUSTOM,
+        "CustomIamInstanceProfile": RDS_CUSTOM_ONLY,
         "DBSecurityGroups": "they are of EC2-Classic, which is gone: use VpcSecurityGroupIds",
-        "DBSystemId": OTHER_ENGINE,
+        "DBSystemId": NOT_IN_POSTGRESQL,
         "MasterUserAuthenticationType": "the master user has a password here",
-        "MultiTenant": OTHER_ENGINE,
-        "NcharCharacterSetName": OTHER_ENGINE,
+        "MultiTenant": NOT_IN_POSTGRESQL,
+        "NcharCharacterSetName": NOT_IN_POSTGRESQL,
         "Timezone": "set the parameter timezone",
     },
 )
-MODIFY: Final = RequestRules(
+MODIFY_RULES: Final = RequestRules(
     "ModifyDBInstance",
     applied="""
         DBInstanceIdentifier ApplyImmediately DBInstanceClass AllocatedStorage StorageType Iops MultiAZ
@@ -82,28 +85,28 @@ MODIFY: Final = RequestRules(
         EnablePerformanceInsights VpcSecurityGroupIds
     """,
     recorded=f"""
-        {_RECORDED} AllowMajorVersionUpgrade CertificateRotationRestart
+        {_COMMON_STORED_PARAMS} AllowMajorVersionUpgrade CertificateRotationRestart
         EngineLifecycleSupport LicenseModel PromotionTier
         UseDefaultProcessorFeatures
     """,
     refused={
-        **_OF_DIRECTORIES,
-        **_OF_HARDWARE,
-        **_OF_SECRETS,
-        **_OF_TDE,
-        "AutomationMode": CUSTOM,
+        **_DIRECTORY_PARAMS,
+        **_HARDWARE_PARAMS,
+        **_SECRET_PARAMS,
+        **_TDE_PARAMS,
+        "AutomationMode": RDS_CUSTOM_ONLY,
         "AwsBackupRecoveryPointArn": "there is no AWS Backup",
         "DBSecurityGroups": "they are of EC2-Classic, which is gone: use VpcSecurityGroupIds",
-        "DisableDomain": DIRECTORY,
-        "Engine": OTHER_ENGINE,
+        "DisableDomain": NO_DIRECTORY_SERVICE,
+        "Engine": NOT_IN_POSTGRESQL,
         "MasterUserAuthenticationType": "the master user has a password here",
-        "MultiTenant": OTHER_ENGINE,
-        "ReplicaMode": OTHER_ENGINE,
-        "ResumeFullAutomationModeMinutes": CUSTOM,
-        "RotateMasterUserPassword": SECRETS,
+        "MultiTenant": NOT_IN_POSTGRESQL,
+        "ReplicaMode": NOT_IN_POSTGRESQL,
+        "ResumeFullAutomationModeMinutes": RDS_CUSTOM_ONLY,
+        "RotateMasterUserPassword": NO_SECRETS_MANAGER,
     },
 )
-REPLICATE: Final = RequestRules(
+CREATE_REPLICA_RULES: Final = RequestRules(
     "CreateDBInstanceReadReplica",
     applied="""
         DBInstanceIdentifier SourceDBInstanceIdentifier DBInstanceClass AvailabilityZone Port AllocatedStorage
@@ -111,85 +114,88 @@ REPLICATE: Final = RequestRules(
         EnableCloudwatchLogsExports EnableIAMDatabaseAuthentication EnablePerformanceInsights KmsKeyId Tags
         VpcSecurityGroupIds
     """,
-    recorded=f"{_RECORDED} BackupTarget UpgradeStorageConfig UseDefaultProcessorFeatures",
+    recorded=f"{_COMMON_STORED_PARAMS} BackupTarget UpgradeStorageConfig UseDefaultProcessorFeatures",
     refused={
-        **_OF_DIRECTORIES,
-        **_OF_HARDWARE,
-        "CustomIamInstanceProfile": CUSTOM,
+        **_DIRECTORY_PARAMS,
+        **_HARDWARE_PARAMS,
+        "CustomIamInstanceProfile": RDS_CUSTOM_ONLY,
         "MultiAZ": "a read replica has no standby here",
         "PreSignedUrl": "a replica is in the Region of its source here",
-        "ReplicaMode": OTHER_ENGINE,
+        "ReplicaMode": NOT_IN_POSTGRESQL,
         "SourceDBClusterIdentifier": "there are no Multi-AZ DB clusters here",
         "SourceRegion": "a replica is in the Region of its source here",
     },
 )
-PROMOTE: Final = RequestRules(
+PROMOTE_RULES: Final = RequestRules(
     "PromoteReadReplica",
     applied="DBInstanceIdentifier BackupRetentionPeriod PreferredBackupWindow",
-    refused={"TagSpecifications": NO_AUTOMATED},
+    refused={"TagSpecifications": NO_BACKUP_TAGS},
 )
-DELETE: Final = RequestRules(
+DELETE_RULES: Final = RequestRules(
     "DeleteDBInstance",
     applied="DBInstanceIdentifier SkipFinalSnapshot FinalDBSnapshotIdentifier",
     # The backup is always deleted with the instance, which is also the default.
     recorded="DeleteAutomatedBackups",
 )
-STOP: Final = RequestRules(
+STOP_RULES: Final = RequestRules(
     "StopDBInstance",
     applied="DBInstanceIdentifier DBSnapshotIdentifier",
     refused={"DetachFromDBCapacityReservation": NO_RESERVATION},
 )
-START: Final = RequestRules(
+START_RULES: Final = RequestRules(
     "StartDBInstance",
     applied="DBInstanceIdentifier",
     refused={"DBCapacityReservationIdentifier": NO_RESERVATION},
 )
-COPY_SNAPSHOT: Final = RequestRules(
+COPY_SNAPSHOT_RULES: Final = RequestRules(
     "CopyDBSnapshot",
     applied="SourceDBSnapshotIdentifier TargetDBSnapshotIdentifier KmsKeyId Tags CopyTags OptionGroupName",
     # AWS ignores it, too, except in GovCloud.
     recorded="PreSignedUrl",
     refused={
         "CopyOptionGroup": "a copy stays in its Region, which has the option group",
-        "SnapshotAvailabilityZone": "snapshots lie in the Region",
+        "SnapshotAvailabilityZone": "snapshots are stored in the Region",
         "SourceRegion": "a copy is made in the Region of its source here",
-        "SnapshotTarget": "snapshots lie in the Region",
+        "SnapshotTarget": "snapshots are stored in the Region",
         "TagSpecifications": "no option group is copied",
-        "TargetCustomAvailabilityZone": "snapshots lie in the Region",
+        "TargetCustomAvailabilityZone": "snapshots are stored in the Region",
     },
 )
-_RESTORED: Final = """
+_RESTORE_PARAMS: Final = """
     DBInstanceClass Port AvailabilityZone DBSubnetGroupName MultiAZ DBName Engine AllocatedStorage StorageType Iops
     OptionGroupName DBParameterGroupName Tags CopyTagsToSnapshot DeletionProtection BackupRetentionPeriod
     EnableCloudwatchLogsExports EnableIAMDatabaseAuthentication KmsKeyId PreferredBackupWindow VpcSecurityGroupIds
 """
-_RESTORED_AS_RECORD: Final = """
+_RESTORE_STORED_PARAMS: Final = """
     AutoMinorVersionUpgrade BackupTarget CACertificateIdentifier
     EngineLifecycleSupport LicenseModel NetworkType PubliclyAccessible
     StorageThroughput UseDefaultProcessorFeatures
 """
-_NOT_RESTORED: Final = {
-    **_OF_DIRECTORIES,
-    **_OF_HARDWARE,
-    **_OF_SECRETS,
-    **_OF_TDE,
-    "CustomIamInstanceProfile": CUSTOM,
+_RESTORE_REJECTED_PARAMS: Final = {
+    **_DIRECTORY_PARAMS,
+    **_HARDWARE_PARAMS,
+    **_SECRET_PARAMS,
+    **_TDE_PARAMS,
+    "CustomIamInstanceProfile": RDS_CUSTOM_ONLY,
 }
-RESTORE: Final = RequestRules(
+SNAPSHOT_RESTORE_RULES: Final = RequestRules(
     "RestoreDBInstanceFromDBSnapshot",
-    applied=f"DBInstanceIdentifier DBSnapshotIdentifier {_RESTORED}",
-    recorded=_RESTORED_AS_RECORD,
-    refused={**_NOT_RESTORED, "DBClusterSnapshotIdentifier": "there are no Multi-AZ DB clusters here"},
+    applied=f"DBInstanceIdentifier DBSnapshotIdentifier {_RESTORE_PARAMS}",
+    recorded=_RESTORE_STORED_PARAMS,
+    refused={
+        **_RESTORE_REJECTED_PARAMS,
+        "DBClusterSnapshotIdentifier": "there are no Multi-AZ DB clusters here",
+    },
 )
-RESTORE_MOMENT: Final = RequestRules(
+POINT_IN_TIME_RESTORE_RULES: Final = RequestRules(
     "RestoreDBInstanceToPointInTime",
     applied=f"""
         SourceDBInstanceIdentifier SourceDbiResourceId TargetDBInstanceIdentifier RestoreTime UseLatestRestorableTime
-        {_RESTORED}
+        {_RESTORE_PARAMS}
     """,
-    recorded=f"{_RESTORED_AS_RECORD} MaxAllocatedStorage",
+    recorded=f"{_RESTORE_STORED_PARAMS} MaxAllocatedStorage",
     refused={
-        **_NOT_RESTORED,
-        "SourceDBInstanceAutomatedBackupsArn": "the backup of an instance goes with it here",
+        **_RESTORE_REJECTED_PARAMS,
+        "SourceDBInstanceAutomatedBackupsArn": "an instance's backup is deleted with the instance here",
     },
 )

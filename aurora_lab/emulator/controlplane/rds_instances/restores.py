@@ -1,75 +1,72 @@
-"""Creates an RDS DB instance with the data of a DB snapshot, or of another instance at a past moment."""
+"""Restores an RDS instance from a DB snapshot, or from another instance at a point in time."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from datetime import UTC, datetime
-from typing import Any, Final
+from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.clusters.instance_actions import get_instance
-from aurora_lab.emulator.controlplane.metadata.option_groups import option_group_for
-from aurora_lab.emulator.controlplane.metadata.subnets import vpc_of
-from aurora_lab.emulator.controlplane.metadata.tags import tags_of
-from aurora_lab.emulator.controlplane.rds_instances import documents
-from aurora_lab.emulator.controlplane.rds_instances.changes import put_new
-from aurora_lab.emulator.controlplane.rds_instances.documents import check_values, completed, show_database
-from aurora_lab.emulator.controlplane.rds_instances.request_rules import RESTORE, RESTORE_MOMENT
-from aurora_lab.emulator.controlplane.rds_instances.snapshot_actions import get_snapshot
-from aurora_lab.emulator.controlplane.rds_instances.snapshots import OF_THE_INSTANCE, new_snapshot
-from aurora_lab.emulator.controlplane.rds_instances.worker import restorable
+from aurora_lab.emulator.controlplane.metadata.option_groups import resolve_option_group_name
+from aurora_lab.emulator.controlplane.metadata.tags import list_tags
+from aurora_lab.emulator.controlplane.rds_instances import storage
+from aurora_lab.emulator.controlplane.rds_instances.controller import restorable_window
+from aurora_lab.emulator.controlplane.rds_instances.documents import format_rds_instance
+from aurora_lab.emulator.controlplane.rds_instances.persistence import store_new_instance
+from aurora_lab.emulator.controlplane.rds_instances.request_rules import (
+    POINT_IN_TIME_RESTORE_RULES,
+    SNAPSHOT_RESTORE_RULES,
+)
+from aurora_lab.emulator.controlplane.rds_instances.snapshot_actions import get_db_snapshot
+from aurora_lab.emulator.controlplane.rds_instances.snapshots import build_db_snapshot
+from aurora_lab.emulator.controlplane.rds_instances.validation import validate_instance_params
 from aurora_lab.emulator.controlplane.resources.documents import (
     INSTANCE,
     Instance,
     InstanceSnapshot,
-    is_database,
-    source_of,
+    is_rds_instance,
+    replica_source,
 )
-from aurora_lab.emulator.controlplane.resources.documents import POSTGRES as ENGINE
+from aurora_lab.emulator.controlplane.resources.documents import RDS_POSTGRES as ENGINE
 from aurora_lab.emulator.controlplane.resources.shapes import Tag
 from aurora_lab.emulator.controlplane.state import common as rules
-from aurora_lab.emulator.controlplane.state.clock import timestamp
-from aurora_lab.emulator.controlplane.state.common import Filters, filtered, own_name
-from aurora_lab.emulator.controlplane.state.common import identifier as checked_name
-from aurora_lab.emulator.controlplane.state.keys import name_key, require_key
-from aurora_lab.emulator.controlplane.state.part import Actions
+from aurora_lab.emulator.controlplane.state.component import Actions
+from aurora_lab.emulator.controlplane.state.kms_keys import require_accessible_key, resolve_kms_key_param
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.store import Document, picked
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier as checked_name
 
 
-class DatabaseRestoreActions(Actions):
-    """Creates instances from backups of others."""
-
+class RdsRestoreActions(Actions):
     def restore_db_instance_from_db_snapshot(
-        self, *, DBInstanceIdentifier: str, DBSnapshotIdentifier: str | None = None, **asked: Any
+        self, *, DBInstanceIdentifier: str, DBSnapshotIdentifier: str | None = None, **params: Any
     ) -> dict[str, Any]:
-        """User, password and databases are those of the snapshot; the other settings are new."""
+        """Restore the snapshot's master user, password and databases. The other settings are new."""
         region = self.region
-        RESTORE.reject_unsupported(asked)
+        SNAPSHOT_RESTORE_RULES.reject_unsupported(params)
         identifier = checked_name(DBInstanceIdentifier, "DBInstanceIdentifier")
         if not DBSnapshotIdentifier:
             raise rules.invalid_parameter_combination(
                 "Either DBSnapshotIdentifier or DBClusterSnapshotIdentifier must be specified."
             )
-        _check(region, asked)
-        snapshot = get_snapshot(region, DBSnapshotIdentifier)
+        _validate_restore_params(region, params)
+        snapshot = get_db_snapshot(region, DBSnapshotIdentifier)
         if snapshot["Status"] != "available":
             raise aws_error(
                 "InvalidDBSnapshotStateFault",
                 f"The snapshot {snapshot['DBSnapshotIdentifier']} is in {snapshot['Status']} state: "
                 "it must be available.",
             )
-        require_key(region, snapshot)
-        wanted = _storage(asked, snapshot)
-        merged = _merged(region, asked, snapshot)
+        require_accessible_key(region, snapshot)
+        storage_fields = _resolve_restore_storage(params, snapshot)
+        merged = _merge_snapshot_params(region, params, snapshot)
         private = snapshot["_lab"]
         restore: dict[str, Any] = {"snapshot": snapshot["DBSnapshotIdentifier"]}
         if "at" in private:
-            restore["until"] = private["at"]  # The copy of an automated snapshot has later WAL, too.
+            restore["until"] = private["at"]  # A copy of an automated snapshot also contains later WAL.
         if snapshot["SnapshotType"] == "automated":
             restore |= {"resource": private["plane"], "name": snapshot["DBInstanceIdentifier"]}
-        instance = put_new(region, identifier, merged, wanted, restore=restore)
-        return {"DBInstance": show_database(region, instance)}
+        instance = store_new_instance(region, identifier, merged, storage_fields, restore=restore)
+        return {"DBInstance": format_rds_instance(region, instance)}
 
     def restore_db_instance_to_point_in_time(
         self,
@@ -79,11 +76,11 @@ class DatabaseRestoreActions(Actions):
         SourceDbiResourceId: str | None = None,
         RestoreTime: datetime | str | None = None,
         UseLatestRestorableTime: bool | None = None,
-        **asked: Any,
+        **params: Any,
     ) -> dict[str, Any]:
-        """Works like a restore from a snapshot of the source at that moment."""
+        """Restore as if from a snapshot of the source taken at that time."""
         region = self.region
-        RESTORE_MOMENT.reject_unsupported(asked)
+        POINT_IN_TIME_RESTORE_RULES.reject_unsupported(params)
         identifier = checked_name(TargetDBInstanceIdentifier, "TargetDBInstanceIdentifier")
         if (RestoreTime is None) == (not UseLatestRestorableTime):
             raise rules.invalid_parameter_combination(
@@ -93,72 +90,76 @@ class DatabaseRestoreActions(Actions):
             raise rules.invalid_parameter_combination(
                 "Either SourceDBInstanceIdentifier or SourceDbiResourceId must be specified."
             )
-        _check(region, asked)
-        source = _source(region, SourceDBInstanceIdentifier, SourceDbiResourceId)
+        _validate_restore_params(region, params)
+        source = _get_source_instance(region, SourceDBInstanceIdentifier, SourceDbiResourceId)
         name = source["DBInstanceIdentifier"]
-        if source_of(source) is not None or not source["BackupRetentionPeriod"]:
+        if replica_source(source) is not None or not source["BackupRetentionPeriod"]:
             raise aws_error(
                 "PointInTimeRestoreNotEnabledFault", f"The DB instance {name} has no automated backups."
             )
-        require_key(region, source)
-        until = None if RestoreTime is None else _moment(region, source, RestoreTime)
-        as_snapshot = new_snapshot(region, name, source, "")
-        merged = _merged(region, asked, as_snapshot)
+        require_accessible_key(region, source)
+        until = None if RestoreTime is None else _parse_restore_time(region, source, RestoreTime)
+        as_snapshot = build_db_snapshot(region, name, source, "")
+        merged = _merge_snapshot_params(region, params, as_snapshot)
         restore = {"resource": source["_lab"]["plane"], "name": name, "until": until}
-        instance = put_new(region, identifier, merged, _storage(asked, as_snapshot), restore=restore)
-        return {"DBInstance": show_database(region, instance)}
-
-
-def _check(region: RegionState, asked: dict[str, Any]) -> None:
-    if asked.get("Engine") not in (None, ENGINE):
-        raise rules.invalid_parameter_combination(
-            f"A backup of engine {ENGINE} cannot be restored as {asked['Engine']}."
+        instance = store_new_instance(
+            region, identifier, merged, _resolve_restore_storage(params, as_snapshot), restore=restore
         )
-    if asked.get("DBName"):
+        return {"DBInstance": format_rds_instance(region, instance)}
+
+
+def _validate_restore_params(region: RegionState, params: dict[str, Any]) -> None:
+    if params.get("Engine") not in (None, ENGINE):
+        raise rules.invalid_parameter_combination(
+            f"A backup of engine {ENGINE} cannot be restored as {params['Engine']}."
+        )
+    if params.get("DBName"):
         raise rules.invalid_parameter_value("DBName must be null when Restoring for this Engine.")
-    check_values(region, asked)
-    name_key(region, asked)
+    validate_instance_params(region, params)
+    resolve_kms_key_param(region, params)
 
 
-def _source(region: RegionState, identifier: str | None, resource: str | None) -> Instance:
+def _get_source_instance(region: RegionState, identifier: str | None, resource_id: str | None) -> Instance:
     for item in region.store.all(INSTANCE):
-        if resource is not None and item["DbiResourceId"].lower() == resource.lower():
+        if resource_id is not None and item["DbiResourceId"].lower() == resource_id.lower():
             identifier = item["DBInstanceIdentifier"]
-    source = get_instance(region, identifier or str(resource))
-    if not is_database(source):
+    source = get_instance(region, identifier or str(resource_id))
+    if not is_rds_instance(source):
         raise rules.invalid_parameter_value(
             f"{source['DBInstanceIdentifier']} is a member of a cluster: use RestoreDBClusterToPointInTime."
         )
     return source
 
 
-def _moment(region: RegionState, source: Instance, wanted: datetime | str) -> float:
-    """RestoreTime in seconds since the epoch. Raises InvalidRestoreFault outside the window."""
-    moment = datetime.fromisoformat(wanted) if isinstance(wanted, str) else wanted
-    until = (moment if moment.tzinfo else moment.replace(tzinfo=UTC)).timestamp()
-    found = restorable(region, source)
-    # A past moment is in the backup within a second or two; the restore waits for that.
-    if found is None or not found[0] <= until <= datetime.now(UTC).timestamp():
+def _parse_restore_time(region: RegionState, source: Instance, value: datetime | str) -> float:
+    """Return RestoreTime in seconds since the epoch. Raise InvalidRestoreFault if it is not restorable."""
+    restore_time = datetime.fromisoformat(value) if isinstance(value, str) else value
+    until = (restore_time if restore_time.tzinfo else restore_time.replace(tzinfo=UTC)).timestamp()
+    window = restorable_window(region, source)
+    # Any past time reaches the backup within a second or two, and the restore waits for that.
+    if window is None or not window[0] <= until <= datetime.now(UTC).timestamp():
         raise aws_error(
             "InvalidRestoreFault",
-            f"RestoreTime {moment.isoformat()} is not within the backup of {source['DBInstanceIdentifier']}.",
+            f"RestoreTime {restore_time.isoformat()} is not within the backup of {source['DBInstanceIdentifier']}.",
         )
     return until
 
 
-def _storage(asked: dict[str, Any], snapshot: InstanceSnapshot) -> Any:
-    size = asked.get("AllocatedStorage")
+def _resolve_restore_storage(params: dict[str, Any], snapshot: InstanceSnapshot) -> Any:
+    size = params.get("AllocatedStorage")
     if size is not None and size < snapshot["AllocatedStorage"]:
         raise rules.invalid_parameter_combination(
             f"Invalid storage size: {size} GiB is less than the snapshot's {snapshot['AllocatedStorage']} GiB."
         )
-    return documents.new_storage(asked, snapshot)
+    return storage.resolve_storage(params, snapshot)
 
 
-def _merged(region: RegionState, asked: dict[str, Any], snapshot: InstanceSnapshot) -> dict[str, Any]:
-    """The request's parameters, completed with values from the snapshot.
+def _merge_snapshot_params(
+    region: RegionState, params: dict[str, Any], snapshot: InstanceSnapshot
+) -> dict[str, Any]:
+    """Return the request parameters, completed with values from the snapshot.
 
-    Parameter group, option group, subnet group and security groups fall back to the defaults (RUG
+    The parameter group, option group, subnet group and security groups fall back to the defaults (RUG
     `USER_RestoreFromSnapshot`).
     """
     private = snapshot["_lab"]
@@ -166,98 +167,23 @@ def _merged(region: RegionState, asked: dict[str, Any], snapshot: InstanceSnapsh
         "DBInstanceClass": private["instance_class"],
         "Port": snapshot["Port"],
         "BackupRetentionPeriod": private.get("retention"),
-        **asked,
-        "OptionGroupName": option_group_for(region, asked.get("OptionGroupName")),
+        **params,
+        "OptionGroupName": resolve_option_group_name(region, params.get("OptionGroupName")),
         "MasterUsername": snapshot["MasterUsername"],
         "MasterUserPassword": private["master_password"],
         "DBName": private["database"],
-        "EngineVersion": region.engines.of_or_default(snapshot["EngineVersion"]).version,
+        "EngineVersion": region.engines.get_or_default(snapshot["EngineVersion"]).version,
         "StorageEncrypted": snapshot["Encrypted"],
-        "KmsKeyId": asked.get("KmsKeyId") or snapshot.get("KmsKeyId"),
-        "Tags": asked.get("Tags") or _tags(region, snapshot),
+        "KmsKeyId": params.get("KmsKeyId") or snapshot.get("KmsKeyId"),
+        "Tags": params.get("Tags") or _tags_at_snapshot_time(region, snapshot),
     }
 
 
-def _tags(region: RegionState, snapshot: InstanceSnapshot) -> list[Tag]:
-    """The tags that the instance had when the snapshot was made (RUG `USER_Tagging.CopyTags`)."""
-    if (known := snapshot["_lab"].get("tags")) is not None:
-        return list(known)
+def _tags_at_snapshot_time(region: RegionState, snapshot: InstanceSnapshot) -> list[Tag]:
+    """Return the tags that the instance had when the snapshot was taken (RUG `USER_Tagging.CopyTags`)."""
+    if (stored := snapshot["_lab"].get("tags")) is not None:
+        return list(stored)
     # Older releases did not store them.
     instance = region.store.get(INSTANCE, snapshot["DBInstanceIdentifier"])
-    same = instance is not None and instance["DbiResourceId"] == snapshot["DbiResourceId"]
-    return tags_of(region, instance["DBInstanceArn"]) if instance is not None and same else []
-
-
-# The API's view of an RDS DB instance's continuous backup, which is deleted with the instance.
-
-OF_A_BACKUP = (
-    *OF_THE_INSTANCE,
-    "BackupRetentionPeriod",
-    "BackupTarget",
-    "DBInstanceArn",
-    "DedicatedLogVolume",
-)
-FILTERS: Final[dict[str, Callable[[Document], Any]]] = {
-    "status": lambda item: item["Status"],
-    "db-instance-id": lambda item: [item["DBInstanceIdentifier"], item["DBInstanceArn"]],
-    "dbi-resource-id": lambda item: [item["DbiResourceId"], item["DBInstanceAutomatedBackupsArn"]],
-}
-
-
-class AutomatedBackupActions(Actions):
-    """DescribeDBInstanceAutomatedBackups."""
-
-    def describe_db_instance_automated_backups(
-        self,
-        *,
-        DbiResourceId: str | None = None,
-        DBInstanceIdentifier: str | None = None,
-        DBInstanceAutomatedBackupsArn: str | None = None,
-        Filters: Filters | None = None,
-    ) -> Document:
-        """The backups of all instances, or of one. Raises DBInstanceAutomatedBackupNotFoundFault."""
-        region = self.region
-        found = [
-            _backup(region, item)
-            for item in region.store.all(INSTANCE)
-            if is_database(item) and item["BackupRetentionPeriod"]
-        ]
-        for name, asked in (
-            ("DbiResourceId", DbiResourceId),
-            (
-                "DBInstanceIdentifier",
-                own_name(region, "db", DBInstanceIdentifier) if DBInstanceIdentifier else None,
-            ),
-            ("DBInstanceAutomatedBackupsArn", DBInstanceAutomatedBackupsArn),
-        ):
-            if asked is not None:
-                found = [item for item in found if item[name].lower() == asked.lower()]
-        named = DbiResourceId or DBInstanceIdentifier or DBInstanceAutomatedBackupsArn
-        if named is not None and not found:
-            raise aws_error(
-                "DBInstanceAutomatedBackupNotFoundFault", f"DBInstanceAutomatedBackup {named} not found."
-            )
-        return {"DBInstanceAutomatedBackups": filtered(found, Filters, FILTERS)}
-
-
-def _backup(region: RegionState, instance: Instance) -> Document:
-    whole = completed(region, instance)
-    window = restorable(region, instance)
-    shown: dict[str, Any] = picked(whole, OF_A_BACKUP)
-    shown |= {
-        "DBInstanceAutomatedBackupsArn": region.arn(
-            "auto-backup", f"ab-{instance['DbiResourceId'].lower().removeprefix('db-')}"
-        ),
-        "Encrypted": whole["StorageEncrypted"],
-        "OptionGroupName": whole["OptionGroupMemberships"][0]["OptionGroupName"],
-        "Port": instance["Endpoint"]["Port"],
-        "Region": region.name,
-        "Status": "creating" if window is None else "active",
-        "VpcId": vpc_of(region, instance),
-    }
-    if window is not None:
-        # The API cuts its times off after the milliseconds, and the earliest one has to be within the window.
-        earliest = window[0] + 0.001
-        first, last = (timestamp(datetime.fromtimestamp(max(each, earliest), UTC)) for each in window)
-        shown["RestoreWindow"] = {"EarliestTime": first, "LatestTime": last}
-    return shown
+    is_same_instance = instance is not None and instance["DbiResourceId"] == snapshot["DbiResourceId"]
+    return list_tags(region, instance["DBInstanceArn"]) if instance is not None and is_same_instance else []

@@ -1,69 +1,69 @@
-"""The DBSnapshot actions of RDS DB instances: create, describe, copy, share, delete."""
+"""The API actions on DB snapshots of RDS instances: create, describe, copy, share and delete."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from typing import Any
 
-from aurora_lab.emulator.controlplane.clusters.documents import new_folder
 from aurora_lab.emulator.controlplane.clusters.instance_actions import get_instance
-from aurora_lab.emulator.controlplane.metadata.option_groups import option_group_for
-from aurora_lab.emulator.controlplane.rds_instances.changes import require
-from aurora_lab.emulator.controlplane.rds_instances.notices import notify
-from aurora_lab.emulator.controlplane.rds_instances.request_rules import COPY_SNAPSHOT
+from aurora_lab.emulator.controlplane.clusters.snapshot_documents import new_snapshot_folder_name
+from aurora_lab.emulator.controlplane.metadata.option_groups import resolve_option_group_name
+from aurora_lab.emulator.controlplane.rds_instances.events import emit_instance_event
+from aurora_lab.emulator.controlplane.rds_instances.persistence import require_instance_status
+from aurora_lab.emulator.controlplane.rds_instances.request_rules import COPY_SNAPSHOT_RULES
 from aurora_lab.emulator.controlplane.rds_instances.snapshots import (
-    DatabaseSnapshots,
-    begin,
-    put_manual,
-    show_snapshot,
+    RdsSnapshotController,
+    format_db_snapshot,
+    start_snapshot,
+    store_manual_snapshot,
 )
 from aurora_lab.emulator.controlplane.resources.documents import (
     INSTANCE,
     INSTANCE_SNAPSHOT,
     TAGS,
     InstanceSnapshot,
-    is_database,
+    is_rds_instance,
 )
 from aurora_lab.emulator.controlplane.resources.shapes import Tag
 from aurora_lab.emulator.controlplane.snapshots import (
-    OF_INSTANCES,
-    describe,
-    find_snapshot,
-    put_new,
-    require_status,
-    share,
-    show_attributes,
+    INSTANCE_SNAPSHOT_KIND,
+    describe_snapshots,
+    format_snapshot_attributes,
+    modify_snapshot_sharing,
+    require_snapshot,
+    require_snapshot_status,
+    store_new_snapshot,
 )
 from aurora_lab.emulator.controlplane.state import common as rules
-from aurora_lab.emulator.controlplane.state.common import identifier as checked_name
-from aurora_lab.emulator.controlplane.state.keys import name_key, require_key
-from aurora_lab.emulator.controlplane.state.part import Actions
+from aurora_lab.emulator.controlplane.state.component import Actions
+from aurora_lab.emulator.controlplane.state.kms_keys import require_accessible_key, resolve_kms_key_param
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier as checked_name
 
-LONGEST_NAME = 255
+MAX_NAME_LENGTH = 255
 
 
-class DatabaseSnapshotActions(Actions):
-    """Snapshots of RDS DB instances; in Aurora, snapshots are of whole clusters."""
+class RdsSnapshotActions(Actions):
+    """Actions on snapshots of RDS instances. Aurora has snapshots of whole clusters only."""
 
     def create_db_snapshot(
         self, *, DBSnapshotIdentifier: str, DBInstanceIdentifier: str, Tags: Sequence[Tag] | None = None
     ) -> dict[str, Any]:
-        """Start a snapshot, with every commit before the call."""
+        """Start a snapshot that contains every transaction committed before the call."""
         region = self.region
-        identifier = checked_name(DBSnapshotIdentifier, "DBSnapshotIdentifier", LONGEST_NAME)
+        identifier = checked_name(DBSnapshotIdentifier, "DBSnapshotIdentifier", MAX_NAME_LENGTH)
         with region.store.transaction():
             instance = get_instance(region, DBInstanceIdentifier)
-            if not is_database(instance):
+            if not is_rds_instance(instance):
                 raise rules.invalid_parameter_value(
                     "The specified instance is a member of a cluster and a snapshot cannot be created directly. "
                     "Please use the CreateDBClusterSnapshot API instead."
                 )
-            require(region, instance, "available")
-            snapshot = put_manual(region, identifier, instance, Tags)
-        begin(region, snapshot)
+            require_instance_status(region, instance, "available")
+            snapshot = store_manual_snapshot(region, identifier, instance, Tags)
+        start_snapshot(region, snapshot)
         region.publish_changes()
-        return {"DBSnapshot": show_snapshot(region, snapshot)}
+        return {"DBSnapshot": format_db_snapshot(region, snapshot)}
 
     def describe_db_snapshots(
         self,
@@ -75,19 +75,19 @@ class DatabaseSnapshotActions(Actions):
         DbiResourceId: str | None = None,
         **_: object,
     ) -> dict[str, Any]:
-        """All snapshots, those of an instance, or one. No other account shares any with this one."""
+        """List all snapshots, those of an instance, or a single one. No other account shares snapshots here."""
         region = self.region
-        found = describe(
+        snapshots = describe_snapshots(
             region,
-            OF_INSTANCES,
+            INSTANCE_SNAPSHOT_KIND,
             identifier=DBSnapshotIdentifier,
             owner=DBInstanceIdentifier,
             resource=DbiResourceId,
-            of_type=SnapshotType,
+            snapshot_type=SnapshotType,
             filters=Filters,
-            known={"dbi-resource-id": lambda item: item["DbiResourceId"]},
+            extra_filters={"dbi-resource-id": lambda item: item["DbiResourceId"]},
         )
-        return {"DBSnapshots": [show_snapshot(region, item) for item in found]}
+        return {"DBSnapshots": [format_db_snapshot(region, item) for item in snapshots]}
 
     def copy_db_snapshot(
         self,
@@ -97,68 +97,76 @@ class DatabaseSnapshotActions(Actions):
         KmsKeyId: str | None = None,
         CopyTags: bool = False,
         Tags: Sequence[Tag] | None = None,
-        **more: Any,
+        **params: Any,
     ) -> dict[str, Any]:
-        """Copy a snapshot, maybe with another key."""
+        """Copy a snapshot, optionally encrypting it with another KMS key."""
         region = self.region
-        COPY_SNAPSHOT.reject_unsupported(more)
-        identifier = checked_name(TargetDBSnapshotIdentifier, "TargetDBSnapshotIdentifier", LONGEST_NAME)
-        options = option_group_for(region, more.get("OptionGroupName"))
+        COPY_SNAPSHOT_RULES.reject_unsupported(params)
+        identifier = checked_name(TargetDBSnapshotIdentifier, "TargetDBSnapshotIdentifier", MAX_NAME_LENGTH)
+        option_group = resolve_option_group_name(region, params.get("OptionGroupName"))
         with region.store.transaction():
-            source = get_snapshot(region, SourceDBSnapshotIdentifier)
-            require_status(OF_INSTANCES, source, "available")
-            require_key(region, source)
+            source = get_db_snapshot(region, SourceDBSnapshotIdentifier)
+            require_snapshot_status(INSTANCE_SNAPSHOT_KIND, source, "available")
+            require_accessible_key(region, source)
             name, private = source["DBSnapshotIdentifier"], source["_lab"]
             copy: InstanceSnapshot = {
                 **source,
                 "DBSnapshotIdentifier": identifier,
                 "DBSnapshotArn": region.arn("snapshot", identifier),
-                "OptionGroupName": options or source["OptionGroupName"],
+                "OptionGroupName": option_group or source["OptionGroupName"],
                 "SnapshotCreateTime": region.now(),
                 "SnapshotType": "manual",
                 "SourceDBSnapshotIdentifier": source["DBSnapshotArn"],
                 "SourceRegion": region.name,
                 "Status": "copying",
                 "PercentProgress": 0,
-                "_lab": {**private, "copy_of": name, "folder": new_folder(), "shared_with": []},
+                "_lab": {**private, "copy_of": name, "folder": new_snapshot_folder_name(), "shared_with": []},
             }
             if KmsKeyId:
                 # RDS can encrypt the copy of an unencrypted snapshot, Aurora can't.
                 copy.update({"KmsKeyId": KmsKeyId, "Encrypted": True, "StorageEncryptionType": "sse-kms"})
-                name_key(region, copy)
-            put_new(region, OF_INSTANCES, copy, Tags or None, source["DBSnapshotArn"] if CopyTags else None)
-        notify(region, "RDS-EVENT-0196", identifier, name=name, region=region.name)
-        region.part(DatabaseSnapshots).wake()
-        return {"DBSnapshot": show_snapshot(region, copy)}
+                resolve_kms_key_param(region, copy)
+            store_new_snapshot(
+                region,
+                INSTANCE_SNAPSHOT_KIND,
+                copy,
+                Tags or None,
+                source["DBSnapshotArn"] if CopyTags else None,
+            )
+        emit_instance_event(region, "RDS-EVENT-0196", identifier, name=name, region=region.name)
+        region.component(RdsSnapshotController).wake()
+        return {"DBSnapshot": format_db_snapshot(region, copy)}
 
     def delete_db_snapshot(self, *, DBSnapshotIdentifier: str) -> dict[str, Any]:
-        """Remove a snapshot, or cancel its copying; instances that were restored from it stay as they are."""
+        """Delete a snapshot, or cancel a copy in progress. Instances restored from it are not affected."""
         region = self.region
         with region.store.transaction():
-            snapshot = get_snapshot(region, DBSnapshotIdentifier)
+            snapshot = get_db_snapshot(region, DBSnapshotIdentifier)
             identifier = snapshot["DBSnapshotIdentifier"]
             if snapshot["SnapshotType"] == "automated":
-                raise OF_INSTANCES.wrong_state("automated snapshots cannot be deleted.")
-            require_status(OF_INSTANCES, snapshot, "available", "failed", "copying")
-            if _in_use(region, identifier):
-                raise OF_INSTANCES.wrong_state(
+                raise INSTANCE_SNAPSHOT_KIND.invalid_state_error("automated snapshots cannot be deleted.")
+            require_snapshot_status(INSTANCE_SNAPSHOT_KIND, snapshot, "available", "failed", "copying")
+            if _is_being_restored_or_copied(region, identifier):
+                raise INSTANCE_SNAPSHOT_KIND.invalid_state_error(
                     f"The snapshot {identifier} is being restored or copied: it cannot be deleted now."
                 )
-            shown = show_snapshot(region, snapshot) | {"Status": "deleted"}
+            response = format_db_snapshot(region, snapshot) | {"Status": "deleted"}
             region.store.delete(INSTANCE_SNAPSHOT, identifier)
             region.store.delete(TAGS, snapshot["DBSnapshotArn"])
         if snapshot["Status"] == "copying":
             source = str(snapshot["_lab"]["copy_of"])
-            notify(region, "RDS-EVENT-0190", identifier, name=source, region=region.name)
+            emit_instance_event(region, "RDS-EVENT-0190", identifier, name=source, region=region.name)
         else:
-            # The keeper removes an unfinished copy, after a kill when the region starts again.
-            region.runtime.remove_tree(region.part(DatabaseSnapshots).folder(snapshot))
-        notify(region, "RDS-EVENT-0041", identifier)
+            # The controller removes an unfinished copy. If the region is killed, it does so at the next start.
+            region.runtime.remove_tree(region.component(RdsSnapshotController).image_folder(snapshot))
+        emit_instance_event(region, "RDS-EVENT-0041", identifier)
         region.publish_changes()
-        return {"DBSnapshot": shown}
+        return {"DBSnapshot": response}
 
     def describe_db_snapshot_attributes(self, *, DBSnapshotIdentifier: str) -> dict[str, Any]:
-        return show_attributes(OF_INSTANCES, get_snapshot(self.region, DBSnapshotIdentifier))
+        return format_snapshot_attributes(
+            INSTANCE_SNAPSHOT_KIND, get_db_snapshot(self.region, DBSnapshotIdentifier)
+        )
 
     def modify_db_snapshot_attribute(
         self,
@@ -168,22 +176,22 @@ class DatabaseSnapshotActions(Actions):
         ValuesToAdd: list[str] | None = None,
         ValuesToRemove: list[str] | None = None,
     ) -> dict[str, Any]:
-        return share(
+        return modify_snapshot_sharing(
             self.region,
-            OF_INSTANCES,
+            INSTANCE_SNAPSHOT_KIND,
             DBSnapshotIdentifier,
             AttributeName,
-            more=ValuesToAdd,
-            fewer=ValuesToRemove,
+            to_add=ValuesToAdd,
+            to_remove=ValuesToRemove,
         )
 
 
-def get_snapshot(region: RegionState, identifier: str) -> InstanceSnapshot:
-    """A snapshot by identifier or ARN. Raises DBSnapshotNotFoundFault."""
-    return find_snapshot(region, OF_INSTANCES, identifier)
+def get_db_snapshot(region: RegionState, identifier: str) -> InstanceSnapshot:
+    """Return a DB snapshot by identifier or ARN. Raises DBSnapshotNotFoundFault."""
+    return require_snapshot(region, INSTANCE_SNAPSHOT_KIND, identifier)
 
 
-def _in_use(region: RegionState, identifier: str) -> bool:
+def _is_being_restored_or_copied(region: RegionState, identifier: str) -> bool:
     restores = [item["_lab"].get("restore") or {} for item in region.store.all(INSTANCE)]
     copies = [item for item in region.store.all(INSTANCE_SNAPSHOT) if item["Status"] == "copying"]
     return any(restore.get("snapshot") == identifier for restore in restores) or any(

@@ -1,1 +1,1 @@
-"""The stored documents: their types, and how to find one."""
+"""The types of the stored documents, and functions that look them up."""

@@ -1,4 +1,7 @@
-"""A branch's document: a writable copy of a cluster that deletes itself."""
+"""The types and store kinds of all resource documents, and functions that look them up.
+
+A document has AWS's fields, plus the emulator's private fields under `_lab`.
+"""
 
 from __future__ import annotations
 
@@ -19,88 +22,98 @@ from aurora_lab.emulator.controlplane.resources.shapes import (
     ServerlessV2ScalingConfigurationInfo,
     Tag,
 )
-from aurora_lab.emulator.controlplane.store import Kind, Store, thawed
+from aurora_lab.emulator.controlplane.store import Kind, Store, mutable_copy
+
+if TYPE_CHECKING:
+    from typing_extensions import TypeIs
+
+_GlobalField = TypedDict("_GlobalField", {"global": dict[str, Any]}, total=False)
+"""The cluster's role in a global database (`state/global_databases.py`)."""
+
+RDS_POSTGRES = "postgres"
+"""The engine name of RDS for PostgreSQL."""
+PROXY_ENDPOINT: Final = Kind[DBProxyEndpoint]("DBProxyEndpoint")
+
+CUSTOM_ENDPOINT: Final = Kind[DBClusterEndpoint]("DBClusterEndpoint")
+SUBNET_GROUP: Final = Kind[DBSubnetGroup]("DBSubnetGroup")
+OPTION_GROUP: Final = Kind[OptionGroup]("OptionGroup")
+REGION: Final = Kind[dict[str, Any]]("Region")
+"""The Region's settings, stored by name."""
+SUBSCRIPTION: Final = Kind[EventSubscription]("EventSubscription")
 
 
-class Scaling(TypedDict):
+class BranchScaling(TypedDict):
     MaxCapacity: float
     SecondsUntilAutoPause: int
 
 
 class BranchPrivate(TypedDict):
-    """The lab's own fields of a branch."""
+    """The emulator's private fields of a branch."""
 
     root: str
-    """The resource id of the cluster that it belongs to."""
+    """The resource id of the cluster that the branch belongs to."""
     source: str
-    """The resource id of the branch that it was made from, or of the root."""
+    """The resource id of the branch or root cluster that it was created from."""
     cluster: str
-    """The name of its own cluster, which has one serverless instance of the same name."""
+    """The name of the branch's backing cluster, which has one serverless instance of the same name."""
 
 
 class Branch(TypedDict):
+    """A writable copy of a cluster that deletes itself when it expires."""
+
     BranchName: str
     BranchResourceId: str
     BranchCreateTime: str
     TtlSeconds: int
     Status: str
-    ScalingConfiguration: Scaling
+    ScalingConfiguration: BranchScaling
     _lab: BranchPrivate
 
 
 BRANCH: Final = Kind[Branch]("Branch")
-"""By resource id."""
+"""Stored by resource id."""
 
 
-def is_of_branch(store: Store, cluster: str) -> bool:
-    """Whether a branch is made of the cluster with this name."""
+def is_branch_cluster(store: Store, cluster: str) -> bool:
+    """Return whether the cluster with this name backs a branch."""
     return any(branch["_lab"]["cluster"] == cluster for branch in store.all(BRANCH))
 
 
-# A DB cluster's document, and how to find one.
-
-if TYPE_CHECKING:
-    from typing_extensions import TypeIs
-
-_Global = TypedDict("_Global", {"global": dict[str, Any]}, total=False)
-"""The cluster's role in a global database (`state/global_databases.py`)."""
-
-
-class ClusterPrivate(_Global, total=False):
-    """The lab's own fields of a cluster."""
+class ClusterPrivate(_GlobalField, total=False):
+    """The emulator's private fields of a cluster."""
 
     writer: str | None
     """The identifier of the writer instance."""
     epoch: int
-    """A number that grows by one with each failover."""
+    """Incremented by each failover."""
     failover: Any
-    """The record of a failover that is under way."""
+    """The record of the failover in progress."""
     next_order: int
     """The `order` of the next instance: see `InstancePrivate.order`."""
     master_password: str
     new_password: str
     """A new master password that has not been set yet."""
     restore: dict[str, Any]
-    """The source that the volume is made from."""
+    """The source that the volume is restored from."""
     clone_of: str
     final_snapshot: str
     keep_backup: bool
     kept: str
-    """The snapshot of the data that a failover to another Region has lost."""
+    """The snapshot of the data that was lost in a failover to another Region."""
     recoverable_until: str
     upgrade: dict[str, Any]
-    """An engine upgrade that is under way: its old and new version, and the parameter groups."""
+    """The engine upgrade in progress: the old and new version, and the parameter groups."""
     upgrade_later: dict[str, Any]
     """An upgrade that waits for the maintenance window."""
     rotated_at: str
     """The time at which RDS generated the managed master password."""
     rotation_days: int
     rotates: bool
-    """Whether the managed password is replaced regularly."""
+    """Whether the managed password is rotated on a schedule."""
     renamed: bool
-    """Whether it was renamed after its HTTP endpoint was turned on, which knows it by its old name."""
+    """Whether the cluster was renamed after its HTTP endpoint was enabled. That endpoint knows only the old name."""
     subscriptions: int
-    """How many of another cluster's databases it follows, with a worker for each."""
+    """The number of another cluster's databases that it subscribes to. Each needs a replication worker."""
 
 
 class Cluster(DBCluster):
@@ -114,19 +127,13 @@ def is_cluster(document: object) -> TypeIs[Cluster]:
     return isinstance(document, dict) and "ReaderEndpoint" in document
 
 
-def find_cluster(store: Store, resource: str | None) -> Cluster | None:
-    """A cluster by its resource id, read-only."""
-    return next(iter(store.grouped(CLUSTER, "DbClusterResourceId").get(resource, ())), None)
+def find_cluster(store: Store, cluster_resource_id: str | None) -> Cluster | None:
+    """Return the cluster with this resource id, read-only."""
+    return next(iter(store.group_by(CLUSTER, "DbClusterResourceId").get(cluster_resource_id, ())), None)
 
 
-# A DB instance's document, for Aurora and for RDS, and how to find one.
-
-if TYPE_CHECKING:
-    from typing_extensions import TypeIs
-
-
-class ServerPlace(TypedDict):
-    """A PostgreSQL server that belongs to a resource."""
+class ServerRef(TypedDict):
+    """Identifies one PostgreSQL server of a resource."""
 
     resource: str
     """The server's own resource id."""
@@ -134,7 +141,7 @@ class ServerPlace(TypedDict):
 
 
 class InstancePrivate(TypedDict, total=False):
-    """The lab's own fields of an instance."""
+    """The emulator's private fields of an instance."""
 
     port: int
     restart: bool
@@ -144,37 +151,37 @@ class InstancePrivate(TypedDict, total=False):
     parameters_failed: bool
     waiting_for_restart: bool
     change: Any
-    """The modification that is under way, for its events."""
+    """The modification in progress, kept for its events."""
     booted_at: str
     booted_groups: dict[str, str]
 
     # For Aurora instances:
     order: int
-    """A number that grows with each new instance of the cluster."""
+    """The instance's position in the creation order of its cluster."""
     session_id: str
     cluster_group_status: str
     tier_changed_at: str
-    """When it got another promotion tier."""
+    """When its promotion tier last changed."""
     booted_range: ServerlessV2ScalingConfigurationInfo | None
     awake_until: float
     pause: dict[str, Any]
-    """The state of a pause (`state/pauses.py`)."""
+    """The state of a pause (`state/auto_pause.py`)."""
 
     # For RDS DB instances:
     plane: str
-    """The name of the instance's family: a source, its standby and its read replicas."""
+    """The id of the instance's replication group: a primary, its standby and its read replicas."""
     server: str
-    """The resource id of the server that the instance's name leads to; `port` belongs to that server."""
+    """The resource id of the server that the instance's endpoint resolves to. `port` is that server's."""
     standby: Any
-    """The ServerPlace of a Multi-AZ instance's other server; None without one."""
+    """The ServerRef of a Multi-AZ instance's standby, or None."""
     synchronous: bool
-    """Whether each commit waits for the standby: only then may it be promoted."""
+    """Whether each commit waits for the standby. Only then may the standby be promoted."""
     failover: Any
-    """The record of a failover that is under way, from before its first step until after its last."""
+    """The record of the failover in progress, from before its first step until after its last."""
     follows: str | None
-    """For a read replica: the server of its source that it was last told to follow."""
+    """For a read replica, the source's server that it was last repointed to."""
     promote: Any
-    """For a read replica: it is to become independent of its source."""
+    """For a read replica, set when its promotion has been requested."""
     final_snapshot: str
     new_password: str | None
     """A new master password that has not been set yet."""
@@ -183,15 +190,13 @@ class InstancePrivate(TypedDict, total=False):
     password: str
     restore: dict[str, Any]
     storage_changed_at: float
-    """The time of the last change, in seconds since the epoch."""
+    """The time of the last storage change, in seconds since the epoch."""
 
 
 class Instance(DBInstance):
     _lab: InstancePrivate
 
 
-POSTGRES = "postgres"
-"""The engine of an RDS DB instance that isn't Aurora."""
 INSTANCE: Final = Kind[Instance]("DBInstance")
 
 
@@ -200,95 +205,94 @@ def is_instance(document: Cluster | Instance) -> TypeIs[Instance]:
 
 
 def resource_id(document: Cluster | Instance) -> str:
-    """The id of a cluster or an instance that stays the same when it is renamed."""
+    """Return the id of a cluster or an instance. Unlike the identifier, it survives a rename."""
     return document["DbiResourceId"] if is_instance(document) else document["DbClusterResourceId"]
 
 
-def status_of(document: Cluster | Instance) -> str:
+def resource_status(document: Cluster | Instance) -> str:
     return document["DBInstanceStatus"] if is_instance(document) else document["Status"]
 
 
-def is_database(instance: Instance) -> bool:
-    """Whether a DB instance belongs to RDS, not Aurora."""
+def is_rds_instance(instance: Instance) -> bool:
+    """Return whether a DB instance is a standalone RDS instance rather than a member of an Aurora cluster."""
     return "DBClusterIdentifier" not in instance
 
 
-def source_of(instance: Instance) -> str | None:
-    """The identifier of the instance that a read replica follows; None if it isn't a replica."""
+def replica_source(instance: Instance) -> str | None:
+    """Return the identifier of a read replica's source, or None if the instance isn't a replica."""
     source: str | None = instance.get("ReadReplicaSourceDBInstanceIdentifier")
     return source
 
 
-def server_of(instance: Instance) -> str:
-    """The resource id of the server that an instance's name leads to, also of an Aurora instance."""
+def active_server_id(instance: Instance) -> str:
+    """Return the resource id of the server that an Aurora or RDS instance's endpoint resolves to."""
     return str(instance["_lab"].get("server", instance["DbiResourceId"]))
 
 
-def servers_of(instance: Instance) -> dict[str, int]:
-    """Every server of an instance, also of an Aurora instance: port by resource id, the named one first."""
+def instance_server_ports(instance: Instance) -> dict[str, int]:
+    """Return the ports of an Aurora or RDS instance's servers by resource id, the active server first."""
     private = instance["_lab"]
-    servers = {server_of(instance): int(private["port"])}
+    servers = {active_server_id(instance): int(private["port"])}
     if standby := private.get("standby"):
         servers[standby["resource"]] = int(standby["port"])
     return servers
 
 
-def zone_of_server(instance: Instance, server: str) -> str:
-    """The AZ that one of an instance's servers is in."""
-    return str(instance["AvailabilityZone" if server == server_of(instance) else "SecondaryAvailabilityZone"])
+def server_zone(instance: Instance, server: str) -> str:
+    """Return the Availability Zone of one of the instance's servers."""
+    return str(
+        instance["AvailabilityZone" if server == active_server_id(instance) else "SecondaryAvailabilityZone"]
+    )
 
 
-def members_of(store: Store, cluster: str) -> list[Instance]:
-    """The instances of an Aurora cluster by its identifier, oldest first, read-only."""
-    found = store.grouped(INSTANCE, "DBClusterIdentifier").get(cluster, ())
-    return sorted(found, key=lambda item: item["_lab"]["order"])
+def cluster_members(store: Store, cluster: str) -> list[Instance]:
+    """Return the instances of the Aurora cluster with this identifier, oldest first, read-only."""
+    instances = store.group_by(INSTANCE, "DBClusterIdentifier").get(cluster, ())
+    return sorted(instances, key=lambda item: item["_lab"]["order"])
 
 
-def replicas_of(store: Store, identifier: str) -> list[Instance]:
-    """The read replicas of an instance; copies, which may be changed and stored."""
-    found = store.grouped(INSTANCE, "ReadReplicaSourceDBInstanceIdentifier").get(identifier, ())
-    return [thawed(item) for item in found]
+def find_read_replicas(store: Store, identifier: str) -> list[Instance]:
+    """Return mutable copies of an instance's read replicas."""
+    replicas = store.group_by(INSTANCE, "ReadReplicaSourceDBInstanceIdentifier").get(identifier, ())
+    return [mutable_copy(item) for item in replicas]
 
 
-def replication(store: Store, instance: Instance) -> dict[str, Any]:
-    """The API's fields about an instance's replicas or, for a replica, about its replication."""
-    replicas = replicas_of(store, instance["DBInstanceIdentifier"])
-    shown: dict[str, Any] = {
+def replication_fields(store: Store, instance: Instance) -> dict[str, Any]:
+    """Return the API fields that list an instance's replicas and, for a replica, its replication status."""
+    replicas = find_read_replicas(store, instance["DBInstanceIdentifier"])
+    fields: dict[str, Any] = {
         "ReadReplicaDBInstanceIdentifiers": [item["DBInstanceIdentifier"] for item in replicas]
     }
-    if source_of(instance) is not None:
+    if replica_source(instance) is not None:
         replicating = instance["DBInstanceStatus"] == "available"
-        shown["StatusInfos"] = [
+        fields["StatusInfos"] = [
             {
                 "StatusType": "read replication",
                 "Normal": replicating,
                 "Status": "replicating" if replicating else "connecting",
             }
         ]
-    return shown
+    return fields
 
 
-def family(store: Store, plane: str) -> list[Instance]:
-    """The instances that share a plane: the source first, then its replicas by age, read-only."""
-    found = [item for item in store.view(INSTANCE).values() if item["_lab"].get("plane") == plane]
-    return sorted(found, key=lambda item: (source_of(item) is not None, item["InstanceCreateTime"]))
+def replication_group_members(store: Store, group_id: str) -> list[Instance]:
+    """Return a replication group's instances, read-only: the source first, then its replicas by age."""
+    members = [item for item in store.view(INSTANCE).values() if item["_lab"].get("plane") == group_id]
+    return sorted(members, key=lambda item: (replica_source(item) is not None, item["InstanceCreateTime"]))
 
 
-def find_instance(store: Store, resource: str) -> Instance | None:
-    """An instance by its resource id, read-only."""
-    return next(iter(store.grouped(INSTANCE, "DbiResourceId").get(resource, ())), None)
-
-
-# A proxy's document, and those of its further endpoints.
+def find_instance(store: Store, instance_resource_id: str) -> Instance | None:
+    """Return the instance with this resource id, read-only."""
+    return next(iter(store.group_by(INSTANCE, "DbiResourceId").get(instance_resource_id, ())), None)
 
 
 class ProxyPrivate(TypedDict):
-    """The lab's own fields of a proxy."""
+    """The emulator's private fields of a proxy."""
 
     pool: dict[str, Any]
     """The ConnectionPoolConfig of its target group."""
     target: str | None
-    """The resource id of the cluster or DB instance behind it."""
+    """The resource id of the target cluster or DB instance."""
 
 
 class Proxy(DBProxy):
@@ -296,10 +300,6 @@ class Proxy(DBProxy):
 
 
 PROXY: Final = Kind[Proxy]("DBProxy")
-ENDPOINT: Final = Kind[DBProxyEndpoint]("DBProxyEndpoint")
-
-
-# Resources that are only stored, and need no server: parameter groups, subnet groups, tags and others.
 
 
 class Tags(TypedDict):
@@ -309,7 +309,7 @@ class Tags(TypedDict):
 
 
 class ParameterGroupPrivate(TypedDict):
-    """The lab's own fields of a parameter group; default groups have none."""
+    """The emulator's private fields of a parameter group. Default groups have none."""
 
     changes: dict[str, Any]
     """Each parameter's changes, the oldest first."""
@@ -325,45 +325,36 @@ class ParameterGroup(TypedDict, total=False):
     _lab: ParameterGroupPrivate
 
 
-def changes_of(group: ParameterGroup | None) -> dict[str, Any]:
-    """Each parameter's changes, the oldest first; a default group has none."""
+def parameter_changes(group: ParameterGroup | None) -> dict[str, Any]:
+    """Return each parameter's changes, oldest first. A default group has none."""
     return group["_lab"]["changes"] if group and "_lab" in group else {}
 
 
-CUSTOM_ENDPOINT: Final = Kind[DBClusterEndpoint]("DBClusterEndpoint")
-CLUSTER_PARAMETERS: Final = Kind[ParameterGroup]("DBClusterParameterGroup")
-INSTANCE_PARAMETERS: Final = Kind[ParameterGroup]("DBParameterGroup")
-SUBNET_GROUP: Final = Kind[DBSubnetGroup]("DBSubnetGroup")
-OPTION_GROUP: Final = Kind[OptionGroup]("OptionGroup")
-REGION: Final = Kind[dict[str, Any]]("Region")
-"""The Region's own settings, by name."""
-SUBSCRIPTION: Final = Kind[EventSubscription]("EventSubscription")
+CLUSTER_PARAMETER_GROUP: Final = Kind[ParameterGroup]("DBClusterParameterGroup")
+INSTANCE_PARAMETER_GROUP: Final = Kind[ParameterGroup]("DBParameterGroup")
 TAGS: Final = Kind[Tags]("Tags")
 
 
-def endpoints_of(store: Store, cluster: str) -> list[DBClusterEndpoint]:
-    """The custom endpoints of a cluster by its identifier; copies, which may be changed and stored."""
-    found = store.grouped(CUSTOM_ENDPOINT, "DBClusterIdentifier").get(cluster, ())
-    return [thawed(item) for item in found]
+def find_custom_endpoints(store: Store, cluster: str) -> list[DBClusterEndpoint]:
+    """Return mutable copies of the custom endpoints of the cluster with this identifier."""
+    endpoints = store.group_by(CUSTOM_ENDPOINT, "DBClusterIdentifier").get(cluster, ())
+    return [mutable_copy(item) for item in endpoints]
 
 
-def move_tags(store: Store, old: str, new: str) -> None:
+def move_tags(store: Store, old_arn: str, new_arn: str) -> None:
     """Move the tags of a renamed resource to its new ARN."""
-    if (tags := store.get(TAGS, old)) is not None:
-        store.delete(TAGS, old)
-        store.put(TAGS, new, tags)
-
-
-# The documents of snapshots and retained backups.
+    if (tags := store.get(TAGS, old_arn)) is not None:
+        store.delete(TAGS, old_arn)
+        store.put(TAGS, new_arn, tags)
 
 
 class SnapshotPrivate(TypedDict, total=False):
-    """The lab's own fields of a snapshot."""
+    """The emulator's private fields of a snapshot."""
 
     folder: str
     """The folder of its data, within the region's folder."""
     at: float
-    """The moment whose data it has, in seconds since the epoch."""
+    """The point in time that the snapshot captures, in seconds since the epoch."""
     master_password: str | None
     database: str | None
     shared_with: list[str]
@@ -375,12 +366,12 @@ class ClusterSnapshot(DBClusterSnapshot):
 
 class InstanceSnapshotPrivate(SnapshotPrivate, total=False):
     plane: str
-    """The plane of its instance (see `InstancePrivate`)."""
+    """The id of its instance's replication group."""
     instance_class: str
     retention: int
     """The instance's BackupRetentionPeriod."""
     copy_of: str
-    """During a copy: the name of the original."""
+    """The name of the source snapshot, while a copy is in progress."""
     tags: list[Tag]
 
 
@@ -402,7 +393,7 @@ class RetainedBackup(DBClusterAutomatedBackup):
 
 ClusterSource = Cluster | ClusterSnapshot | RetainedBackup
 """The documents that a cluster can be restored from."""
-Encrypted = ClusterSource | Instance | InstanceSnapshot
+EncryptableDocument = ClusterSource | Instance | InstanceSnapshot
 """The documents that may have a KMS key."""
 CLUSTER_SNAPSHOT: Final = Kind[ClusterSnapshot]("DBClusterSnapshot")
 INSTANCE_SNAPSHOT: Final = Kind[InstanceSnapshot]("DBSnapshot")

@@ -1,4 +1,4 @@
-"""At run time, documents are plain dictionaries: `shapes.pyi` has their types, for the type checker only."""
+"""Runtime stand-ins for the types in `shapes.pyi`. Every document type is a plain `dict`."""
 
 
 def __getattr__(name: str) -> type[dict[str, object]]:

@@ -1,6 +1,7 @@
-"""Which clients security groups let in. AWS drops all others' packets (UG `Overview.RDSSecurityGroups`).
+"""Evaluates the inbound rules of security groups, and blocks the endpoints that they close.
 
-A group that was not created with EC2's API here lets every client in: RDS accepts any id.
+AWS drops the packets of clients that no rule allows (UG `Overview.RDSSecurityGroups`). A group that wasn't created
+with the local EC2 API allows every client, because RDS accepts any group id.
 """
 
 from __future__ import annotations
@@ -11,116 +12,119 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar, Final
 
-from aurora_lab.emulator.controlplane.clusters.documents import SECURITY_GROUP
+from aurora_lab.emulator.controlplane.clusters.documents import DEFAULT_SECURITY_GROUP
 from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, Instance, Proxy
-from aurora_lab.emulator.controlplane.state.part import Part
+from aurora_lab.emulator.controlplane.state.component import Component
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind
 from aurora_lab.emulator.endpoints.dns import Record, Target
 
-GROUP: Final = Kind[Document]("SecurityGroup")
+EC2_SECURITY_GROUP: Final = Kind[Document]("SecurityGroup")
+
+PROXY_HOST_MARKER = ".proxy-"
+"""A substring of every proxy's host name."""
 
 
 @dataclass(frozen=True, slots=True)
-class Sender:
-    """A client, as security groups see it."""
+class TrafficSource:
+    """A client's IP address and security groups, which inbound rules are matched against."""
 
-    who: str
+    description: str
     address: str
     groups: Sequence[str]
 
 
-PROGRAMS = Sender("your programs", "172.31.0.10", (SECURITY_GROUP,))
+USER_PROGRAMS = TrafficSource("your programs", "172.31.0.10", (DEFAULT_SECURITY_GROUP,))
 """Users' programs count as an EC2 instance in the default VPC, with its default group."""
 
 
-def from_proxy(proxy: Proxy) -> Sender:
-    """A proxy as a client of its databases."""
-    return Sender(f"proxy {proxy['DBProxyName']}", "172.31.0.20", proxy["VpcSecurityGroupIds"])
+def proxy_traffic_source(proxy: Proxy) -> TrafficSource:
+    """Return the address and groups with which a proxy connects to its databases."""
+    return TrafficSource(f"proxy {proxy['DBProxyName']}", "172.31.0.20", proxy["VpcSecurityGroupIds"])
 
 
-def why_closed(known: Mapping[str, Document], groups: Iterable[str], port: int, sender: Sender) -> str:
-    """Why a sender cannot reach a port; empty if it can. `known`: groups by id."""
-    asked = list(groups)
-    if not asked or any(each not in known for each in asked):
+def port_blocked_reason(
+    groups_by_id: Mapping[str, Document], groups: Iterable[str], port: int, source: TrafficSource
+) -> str:
+    """Return why these security groups keep `source` from reaching a port, or "" if they allow it."""
+    group_ids = list(groups)
+    if not group_ids or any(group_id not in groups_by_id for group_id in group_ids):
         return ""
-    if any(_fits(rule, port, sender) for each in asked for rule in known[each]["Ingress"]):
+    if any(
+        _rule_allows(rule, port, source)
+        for group_id in group_ids
+        for rule in groups_by_id[group_id]["Ingress"]
+    ):
         return ""
-    names = " or ".join(f"{known[each]['GroupName']} ({each})" for each in asked)
-    rule = f"--group-id {asked[0]} --protocol tcp --port {port} --source-group {sender.groups[0]}"
+    names = " or ".join(f"{groups_by_id[group_id]['GroupName']} ({group_id})" for group_id in group_ids)
+    rule = f"--group-id {group_ids[0]} --protocol tcp --port {port} --source-group {source.groups[0]}"
     return (
-        f"No inbound rule of security group {names} lets {sender.who} in on port {port}, so connections time out "
-        f"without a word. Add one: `aws ec2 authorize-security-group-ingress {rule}`."
+        f"No inbound rule of security group {names} lets {source.description} in on port {port}, so clients time out. "
+        f"Add one: `aws ec2 authorize-security-group-ingress {rule}`."
     )
 
 
-def why_not_reached(region: RegionState, instance: Instance, sender: Sender) -> str:
-    """Why a sender cannot reach a DB instance; empty if it can."""
-    known = known_groups(region)
-    if not known:
+def instance_blocked_reason(region: RegionState, instance: Instance, source: TrafficSource) -> str:
+    """Return why security groups keep `source` from reaching a DB instance, or "" if they allow it."""
+    groups_by_id = security_groups_by_id(region)
+    if not groups_by_id:
         return ""
     # A cluster's groups apply to its instances, too.
     cluster = region.store.get(CLUSTER, instance.get("DBClusterIdentifier", "")) or instance
     groups = [item["VpcSecurityGroupId"] for item in cluster["VpcSecurityGroups"]]
     port = int((instance.get("Endpoint") or {}).get("Port") or 5432)
-    return why_closed(known, groups, port, sender)
+    return port_blocked_reason(groups_by_id, groups, port, source)
 
 
-def closed_instances(region: RegionState) -> dict[str, str]:
-    """The DB instances that programs cannot reach, by identifier, with the reasons."""
-    found = {
-        item["DBInstanceIdentifier"]: why_not_reached(region, item, PROGRAMS)
-        for item in (region.store.all(INSTANCE) if known_groups(region) else ())
+def find_blocked_instances(region: RegionState) -> dict[str, str]:
+    """Return the reason for each DB instance that users' programs can't reach, by identifier."""
+    reasons = {
+        instance["DBInstanceIdentifier"]: instance_blocked_reason(region, instance, USER_PROGRAMS)
+        for instance in (region.store.all(INSTANCE) if security_groups_by_id(region) else ())
     }
-    return {name: why for name, why in found.items() if why}
+    return {name: reason for name, reason in reasons.items() if reason}
 
 
-def known_groups(region: RegionState) -> dict[str, Document]:
-    """EC2's groups by id."""
-    return {item["GroupId"]: item for item in region.store.all(GROUP)}
+def security_groups_by_id(region: RegionState) -> dict[str, Document]:
+    return {group["GroupId"]: group for group in region.store.all(EC2_SECURITY_GROUP)}
 
 
-def _fits(rule: Mapping[str, Any], port: int, sender: Sender) -> bool:
-    """Whether a rule lets a sender in on a port."""
+def _rule_allows(rule: Mapping[str, Any], port: int, source: TrafficSource) -> bool:
     if rule["ip_protocol"] not in ("-1", "tcp"):
         return False
     if rule["ip_protocol"] == "tcp" and not rule["from_port"] <= port <= rule["to_port"]:
         return False
     if rule["source_group"]:
-        return rule["source_group"].get("GroupId") in sender.groups
+        return rule["source_group"].get("GroupId") in source.groups
     with suppress(ValueError):
         network = ipaddress.ip_network(rule["ip_range"].get("CidrIp", ""), strict=False)
-        return ipaddress.ip_address(sender.address) in network
+        return ipaddress.ip_address(source.address) in network
     return False  # a rule for IPv6 or for a prefix list
 
 
-# Makes endpoints unreachable if their security groups let no client in.
+class SecurityGroupComponent(Component):
+    """Makes endpoints unreachable if their security groups block them. moto serves the EC2 API (see `ec2.py`)."""
 
-OF_PROXY = ".proxy-"
-"""Part of each proxy's host name."""
-
-
-class SecurityGroups(Part):
-    """moto answers EC2's calls (see `ec2.py`)."""
-
-    before_moto: ClassVar[Mapping[str, str]] = {
-        "ec2": "aurora_lab.emulator.controlplane.security_groups.ec2:show"
+    before_moto_hooks: ClassVar[Mapping[str, str]] = {
+        "ec2": "aurora_lab.emulator.controlplane.security_groups.ec2:restore_security_groups"
     }
-    after_moto: ClassVar[Mapping[str, str]] = {
-        "ec2": "aurora_lab.emulator.controlplane.security_groups.ec2:note"
+    after_moto_hooks: ClassVar[Mapping[str, str]] = {
+        "ec2": "aurora_lab.emulator.controlplane.security_groups.ec2:persist_groups_and_subnets"
     }
 
-    def detour(self, records: Mapping[str, Record]) -> Mapping[str, Record]:
-        """Connections to instances that no client may reach time out."""
-        closed = closed_instances(self.region)
-        if not closed:
+    def redirect_dns_records(self, records: Mapping[str, Record]) -> Mapping[str, Record]:
+        """Return the records with blocked instances marked, so that connections to them time out."""
+        blocked = find_blocked_instances(self.region)
+        if not blocked:
             return records
 
-        def led(target: Target) -> Target:
-            return replace(target, drops_packets=target.instance in closed)
+        def mark_if_blocked(target: Target) -> Target:
+            return replace(target, drops_packets=target.instance in blocked)
 
         return {
             # A proxy has its own groups, and may have the same name as an instance.
-            name: record if OF_PROXY in name else replace(record, targets=tuple(map(led, record.targets)))
+            name: record
+            if PROXY_HOST_MARKER in name
+            else replace(record, targets=tuple(map(mark_if_blocked, record.targets)))
             for name, record in records.items()
         }

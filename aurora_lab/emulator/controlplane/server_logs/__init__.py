@@ -1,1 +1,1 @@
-"""The servers' logs, as RDS shows them."""
+"""Server logs, as RDS exposes them in its API and in CloudWatch Logs."""

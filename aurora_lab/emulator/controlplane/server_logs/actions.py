@@ -1,4 +1,4 @@
-"""DescribeDBLogFiles and DownloadDBLogFilePortion."""
+"""The server log component, and its actions DescribeDBLogFiles and DownloadDBLogFilePortion."""
 
 from __future__ import annotations
 
@@ -9,26 +9,26 @@ from typing import Any, ClassVar
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.clusters.instance_actions import get_instance
-from aurora_lab.emulator.controlplane.engines.known import engine_of
-from aurora_lab.emulator.controlplane.parameters.effects import user_values
-from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, server_of
-from aurora_lab.emulator.controlplane.server_logs.exports import Positions, export
+from aurora_lab.emulator.controlplane.engines.registry import get_engine
+from aurora_lab.emulator.controlplane.parameters.effects import user_parameter_values
+from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, active_server_id
+from aurora_lab.emulator.controlplane.server_logs.exports import ExportPositions, export_new_entries
 from aurora_lab.emulator.controlplane.server_logs.files import (
-    HourlyLog,
+    HourlyLogIndex,
     LogFile,
-    first_lines,
-    last_lines,
-    log_of,
-    upgrade_logs,
-    whole_files,
+    describe_whole_files,
+    find_upgrade_logs,
+    read_first_lines,
+    read_last_lines,
+    server_log_path,
 )
-from aurora_lab.emulator.controlplane.state.common import Filters, invalid_parameter_value, no_filters
-from aurora_lab.emulator.controlplane.state.part import Actions, Part
+from aurora_lab.emulator.controlplane.state.common import Filters, invalid_parameter_value, reject_filters
+from aurora_lab.emulator.controlplane.state.component import Actions, Component
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 
-MOST_BYTES = 1 << 20
-"""The maximum in one answer."""
-MOST_LINES = 10_000
+MAX_PORTION_BYTES = 1 << 20
+"""The size limit of one response."""
+MAX_PORTION_LINES = 10_000
 
 
 class ServerLogActions(Actions):
@@ -41,20 +41,20 @@ class ServerLogActions(Actions):
         FileSize: int = 0,
         Filters: Filters | None = None,
     ) -> dict[str, Any]:
-        """The log files of an instance. Raises DBInstanceNotFoundFault."""
-        no_filters(Filters)
-        shown: list[dict[str, Any]] = [
+        """List an instance's log files. Raises DBInstanceNotFoundFault."""
+        reject_filters(Filters)
+        descriptions: list[dict[str, Any]] = [
             {
                 "LogFileName": name,
-                "LastWritten": int(file.written.timestamp() * 1000),
+                "LastWritten": int(file.last_written.timestamp() * 1000),
                 "Size": file.end - file.begin,
             }
-            for name, (_, file) in self._files(DBInstanceIdentifier).items()
+            for name, (_, file) in self._list_log_files(DBInstanceIdentifier).items()
         ]
         return {
             "DescribeDBLogFiles": [
                 file
-                for file in shown
+                for file in descriptions
                 if FilenameContains in file["LogFileName"]
                 and file["LastWritten"] >= FileLastWritten
                 and file["Size"] >= FileSize
@@ -69,76 +69,90 @@ class ServerLogActions(Actions):
         Marker: str | None = None,
         NumberOfLines: int | None = None,
     ) -> dict[str, Any]:
-        """A part of a log file: from the marker on, or the last lines. Raises DBLogFileNotFoundFault."""
-        files = self._files(DBInstanceIdentifier, with_tables=LogFileName.endswith(".csv"))
+        """Return the lines after the marker, or the last lines if there is no marker. Raises DBLogFileNotFoundFault."""
+        files = self._list_log_files(DBInstanceIdentifier, include_csv=LogFileName.endswith(".csv"))
         if LogFileName not in files:
             raise aws_error("DBLogFileNotFoundFault", f"DBLogFile {LogFileName} not found.")
         if Marker is not None and not Marker.isdecimal():
-            raise invalid_parameter_value(f"Marker must come from an earlier answer; {Marker} doesn't.")
-        path, found = files[LogFileName]
-        size, most = found.end - found.begin, min(NumberOfLines or MOST_LINES, MOST_LINES)
+            raise invalid_parameter_value(
+                f"Marker {Marker} is invalid. Use the marker from an earlier response."
+            )
+        path, log_file = files[LogFileName]
+        size, max_lines = (
+            log_file.end - log_file.begin,
+            min(NumberOfLines or MAX_PORTION_LINES, MAX_PORTION_LINES),
+        )
         with path.open("rb") as file:
             if Marker is None:
-                text, end = last_lines(file, found.begin, found.end, most, MOST_BYTES), size
+                text, end = (
+                    read_last_lines(file, log_file.begin, log_file.end, max_lines, MAX_PORTION_BYTES),
+                    size,
+                )
             else:
-                first = min(int(Marker), size)
-                text = first_lines(file, found.begin + first, found.end, most, MOST_BYTES)
-                end = first + len(text)
+                offset = min(int(Marker), size)
+                text = read_first_lines(
+                    file, log_file.begin + offset, log_file.end, max_lines, MAX_PORTION_BYTES
+                )
+                end = offset + len(text)
         return {
             "LogFileData": text.decode("utf-8", "replace"),
             "Marker": str(end),
             "AdditionalDataPending": end < size,
         }
 
-    def _files(self, instance: str, with_tables: bool = True) -> dict[str, tuple[Path, LogFile]]:
-        """The log files by name, each with the real file that has it. Raises DBInstanceNotFoundFault.
+    def _list_log_files(self, identifier: str, include_csv: bool = True) -> dict[str, tuple[Path, LogFile]]:
+        """Return an instance's log files by name, each with the path that contains it.
 
-        `with_tables`: also those that are made from the whole log.
+        `include_csv` adds the CSV logs, which requires converting the whole log. Raises DBInstanceNotFoundFault.
         """
         store = self.region.store
-        found = get_instance(self.region, instance)
-        cluster = store.get(CLUSTER, found.get("DBClusterIdentifier", ""))
-        log = log_of(self.region.home, found, cluster)
-        if (there := engine_of(found).log_files(log)) is not None:
-            # The writer's log lies in the volume, and an upgrade's logs stay with the instance.
-            there = {
-                **there,
-                **upgrade_logs(log.parent.with_name("instances") / f"{server_of(found).lower()}.log"),
+        instance = get_instance(self.region, identifier)
+        cluster = store.get(CLUSTER, instance.get("DBClusterIdentifier", ""))
+        log = server_log_path(self.region.home, instance, cluster)
+        if (paths := get_engine(instance).list_log_files(log)) is not None:
+            # The writer's log is in the volume, but upgrade logs stay with the instance.
+            paths = {
+                **paths,
+                **find_upgrade_logs(
+                    log.parent.with_name("instances") / f"{active_server_id(instance).lower()}.log"
+                ),
             }
-            return whole_files(there)
-        with_tables = with_tables and "csvlog" in user_values(store, cluster, found).get(
+            return describe_whole_files(paths)
+        include_csv = include_csv and "csvlog" in user_parameter_values(store, cluster, instance).get(
             "log_destination", ""
         )
-        hours = self.region.part(ServerLogs).hourly(log).files(with_tables)
-        return {**{file.name: (path, file) for path, file in hours}, **whole_files(upgrade_logs(log))}
+        hourly_files = self.region.component(ServerLogComponent).get_log_index(log).list_files(include_csv)
+        return {
+            **{file.name: (path, file) for path, file in hourly_files},
+            **describe_whole_files(find_upgrade_logs(log)),
+        }
 
 
-# The logs of DB instances, by RDS's API and in CloudWatch Logs.
+class ServerLogComponent(Component):
+    """Serves the logs of DB instances through the RDS API and CloudWatch Logs."""
 
-
-class ServerLogs(Part):
-    actions: ClassVar[Sequence[str]] = (
+    action_classes: ClassVar[Sequence[str]] = (
         "aurora_lab.emulator.controlplane.server_logs.actions:ServerLogActions",
     )
-    before_moto: ClassVar[Mapping[str, str]] = {
-        "logs": "aurora_lab.emulator.controlplane.server_logs.actions:write_entries"
+    before_moto_hooks: ClassVar[Mapping[str, str]] = {
+        "logs": "aurora_lab.emulator.controlplane.server_logs.actions:export_server_logs"
     }
 
     def __init__(self, region: RegionState) -> None:
         super().__init__(region)
-        self.exported: Positions = {}
-        self._hourly: dict[Path, HourlyLog] = {}
+        self.export_positions: ExportPositions = {}
+        self._indexes: dict[Path, HourlyLogIndex] = {}
         self._lock = threading.Lock()
 
-    def hourly(self, log: Path) -> HourlyLog:
-        """What is known of a log. That of deleted instances is forgotten."""
+    def get_log_index(self, log: Path) -> HourlyLogIndex:
+        """Return the cached index of a log. Creating one also drops the indexes of deleted logs."""
         with self._lock:
-            if log not in self._hourly:
-                self._hourly = {path: each for path, each in self._hourly.items() if path.exists()}
-                self._hourly[log] = HourlyLog(log)
-            return self._hourly[log]
+            if log not in self._indexes:
+                self._indexes = {path: index for path, index in self._indexes.items() if path.exists()}
+                self._indexes[log] = HourlyLogIndex(log)
+            return self._indexes[log]
 
 
-def write_entries(region: RegionState, backend: Any) -> None:
-    """Called before each answer of moto's CloudWatch Logs."""
-    export(region, backend, region.part(ServerLogs).exported)
+def export_server_logs(region: RegionState, backend: Any) -> None:
+    """Send new log entries to moto's CloudWatch Logs. Called before each of its responses."""
+    export_new_entries(region, backend, region.component(ServerLogComponent).export_positions)

@@ -1,1 +1,1 @@
-"""The state of a Region: its documents, names and clock, and the records of what happened."""
+"""A Region's state (documents, endpoints, clock, events, metrics) and the helpers that components share."""

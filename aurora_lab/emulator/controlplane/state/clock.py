@@ -1,4 +1,4 @@
-"""The lab clock: documented durations pass `scale` times faster than on AWS."""
+"""The lab clock: simulated time in which AWS's documented durations pass `scale` times faster."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ MIN_SCALE, MAX_SCALE = 0.1, 1000.0
 
 
 class LabClock:
-    """Converts the documentation's durations (lab seconds) into real ones.
+    """Converts durations from AWS's documentation (lab seconds) into real seconds.
 
-    Only durations are scaled. The time of day in the API's answers and in the event log is the real one, so
-    that it can be compared with what a client's own clock says.
+    Only durations are scaled. API responses and the event log use the real time of day, so clients can compare it
+    with their own clocks.
     """
 
     def __init__(self, scale: float = DEFAULT_SCALE) -> None:
@@ -22,19 +22,19 @@ class LabClock:
         self._scale = scale
         self._listeners: list[Callable[[], None]] = []
 
-    def listen(self, listener: Callable[[], None]) -> None:
-        """Call `listener` after each change of the scale, which moves the moments that it waits for."""
+    def add_listener(self, listener: Callable[[], None]) -> None:
+        """Call `listener` after each change of the scale, so that it can recompute its deadlines."""
         self._listeners.append(listener)
 
     @property
     def scale(self) -> float:
-        """How many lab seconds pass in one real second."""
+        """The number of lab seconds that pass in one real second."""
         with self._lock:
             return self._scale
 
     @scale.setter
     def scale(self, scale: float) -> None:
-        """Raises ValueError outside 0.1 … 1000."""
+        """Raise ValueError unless `scale` is from 0.1 to 1000."""
         if not MIN_SCALE <= scale <= MAX_SCALE:
             raise ValueError(f"The scale of the lab clock must be from {MIN_SCALE} to {MAX_SCALE:g}.")
         with self._lock:
@@ -42,12 +42,11 @@ class LabClock:
         for listener in self._listeners:
             listener()
 
-    def real(self, lab_seconds: float) -> float:
-        """The duration of `lab_seconds` in real seconds."""
+    def to_real_seconds(self, lab_seconds: float) -> float:
         return lab_seconds / self.scale
 
 
-def timestamp(moment: datetime | None = None) -> str:
-    """`moment` (or now) as the API writes it: ISO 8601 in UTC with milliseconds."""
-    moment = moment or datetime.now(UTC)
-    return moment.astimezone(UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+def iso_timestamp(when: datetime | None = None) -> str:
+    """Format `when` (default: now) as the API does: ISO 8601 in UTC, with milliseconds."""
+    when = when or datetime.now(UTC)
+    return when.astimezone(UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")

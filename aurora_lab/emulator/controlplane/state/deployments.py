@@ -1,4 +1,4 @@
-"""Blue/green deployments as documents, and what their clusters can't do meanwhile."""
+"""The documents of blue/green deployments, and the restrictions on their clusters."""
 
 from __future__ import annotations
 
@@ -13,26 +13,26 @@ from aurora_lab.emulator.runtime.versions import parse_version
 
 
 class DeploymentPrivate(TypedDict, total=False):
-    """The lab's own fields of a blue/green deployment."""
+    """The emulator's private fields of a blue/green deployment."""
 
     blue: str
-    """Resource ids of the two clusters: their names are swapped at a switchover."""
+    """The blue cluster's resource id. `blue` and `green` hold ids because a switchover swaps the names."""
     green: str | None
     pairs: dict[str, str | None]
-    """The green instance's resource id by the blue one's."""
+    """Maps each blue instance's resource id to that of its green instance."""
     suffix: str
-    """The suffix of the green names, as `green-k3x9ab`."""
+    """The suffix of the green resources' names, such as `green-k3x9ab`."""
     wanted: dict[str, Any]
-    """What was requested for the green cluster: version and parameter groups."""
+    """The engine version and parameter groups requested for the green cluster."""
     position: int
-    """The position in the blue cluster's log up to which the clone has all data."""
+    """The blue cluster's LSN up to which the clone has all data."""
     schema: dict[str, str]
     marks: dict[str, dict[str, str]]
-    """Fingerprints of the objects that are not replicated, by database, when the deployment began."""
+    """Fingerprints of the objects that aren't replicated, by database, taken when the deployment began."""
     upgrading: bool
     follows_blue: bool
     switchover: dict[str, Any]
-    """A switchover that is under way: its start, its time limit, and the steps that are done."""
+    """The switchover in progress: its start time, timeout and completed steps."""
     switched: bool
     delete_green: bool
 
@@ -44,8 +44,8 @@ class Deployment(BlueGreenDeployment):
 BLUE_GREEN: Final = Kind[Deployment]("BlueGreenDeployment")
 
 
-def deployment_of(region: RegionState, cluster: Cluster) -> Deployment | None:
-    """The deployment that a cluster belongs to, as the blue or as the green one."""
+def find_deployment(region: RegionState, cluster: Cluster) -> Deployment | None:
+    """Return the deployment in which `cluster` is the blue or the green cluster, if any."""
     resource = cluster["DbClusterResourceId"]
     for deployment in region.store.all(BLUE_GREEN):
         if resource in (deployment["_lab"]["blue"], deployment["_lab"]["green"]):
@@ -53,9 +53,9 @@ def deployment_of(region: RegionState, cluster: Cluster) -> Deployment | None:
     return None
 
 
-def check_not_deployed(region: RegionState, cluster: Cluster) -> None:
-    """A cluster in a deployment cannot be stopped or started. Raises InvalidDBClusterStateFault."""
-    if (deployment := deployment_of(region, cluster)) is not None:
+def require_no_deployment(region: RegionState, cluster: Cluster) -> None:
+    """Raise InvalidDBClusterStateFault if the cluster is in a deployment, and so can't be stopped or started."""
+    if (deployment := find_deployment(region, cluster)) is not None:
         raise aws_error(
             "InvalidDBClusterStateFault",
             f"DB cluster {cluster['DBClusterIdentifier']} belongs to the blue/green deployment "
@@ -63,14 +63,14 @@ def check_not_deployed(region: RegionState, cluster: Cluster) -> None:
         )
 
 
-def green_version(region: RegionState, cluster: Cluster) -> str | None:
-    """The engine version of the green cluster that is to succeed this one; None if there is none."""
-    deployment = deployment_of(region, cluster)
+def green_engine_version(region: RegionState, cluster: Cluster) -> str | None:
+    """Return the engine version of the green cluster that will replace `cluster`, or None if there is none."""
+    deployment = find_deployment(region, cluster)
     if deployment is None or deployment["Status"] == "SWITCHOVER_COMPLETED":
         return None
     private = deployment["_lab"]
     if private["blue"] != cluster["DbClusterResourceId"]:
         return None
-    wanted = str(private["wanted"]["EngineVersion"])
-    other = find_cluster(region.store, private["green"])
-    return wanted if other is None else max(other["EngineVersion"], wanted, key=parse_version)
+    requested = str(private["wanted"]["EngineVersion"])
+    green = find_cluster(region.store, private["green"])
+    return requested if green is None else max(green["EngineVersion"], requested, key=parse_version)

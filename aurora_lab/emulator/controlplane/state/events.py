@@ -1,4 +1,4 @@
-"""Sends events with AWS's own ids, categories and texts."""
+"""Emits the events of Aurora and RDS with AWS's ids, categories and exact texts, from `event_texts.toml`."""
 
 from __future__ import annotations
 
@@ -10,57 +10,53 @@ from typing import Any, Final
 
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 
-
-def notify(region: RegionState, event_id: str, identifier: str, /, **values: str) -> None:
-    """Add the event `event_id` about the resource `identifier` to the event log.
-
-    If the event's text is not known, none is made up: nothing is logged.
-    """
-    known = EVENTS.get(event_id) or MULTI_AZ_EVENTS.get(event_id)
-    if known is not None:
-        message = known.text.format(**values)
-        region.add_event(known.source_type, identifier, list(known.categories), message, event_id)
-
-
-# Aurora's events and those of RDS, with their ids, categories, exact texts and source types: `event_texts.toml`.
-
-CLUSTER: Final = "db-cluster"
-SNAPSHOT: Final = "db-cluster-snapshot"
-DEPLOYMENT: Final = "blue-green-deployment"
-DATABASE_SNAPSHOT: Final = "db-snapshot"
-INSTANCE: Final = "db-instance"
-PARAMETER_GROUP: Final = "db-parameter-group"
-
-
-@dataclass(frozen=True, slots=True)
-class Event:
-    """An event that RDS reports."""
-
-    source_type: str
-    categories: tuple[str, ...]
-    text: str
-    """The text, for `str.format`."""
-
+CLUSTER_SOURCE: Final = "db-cluster"
+CLUSTER_SNAPSHOT_SOURCE: Final = "db-cluster-snapshot"
+DEPLOYMENT_SOURCE: Final = "blue-green-deployment"
+INSTANCE_SNAPSHOT_SOURCE: Final = "db-snapshot"
+INSTANCE_SOURCE: Final = "db-instance"
+PARAMETER_GROUP_SOURCE: Final = "db-parameter-group"
 
 _TABLES: Final[Mapping[str, Any]] = tomllib.loads(
     Path(__file__).with_name("event_texts.toml").read_text(encoding="utf-8")
 )
+EVENT_CATEGORIES: Final = {
+    source_type: tuple[str, ...](names) for source_type, names in _TABLES["categories"].items()
+}
 
 
-def _events(table: str) -> Mapping[str, Event]:
+def emit_rds_event(region: RegionState, event_id: str, identifier: str, /, **values: str) -> None:
+    """Add the event `event_id` about the resource `identifier` to the event log.
+
+    Do nothing if AWS's text for the event is unknown.
+    """
+    event = AURORA_EVENTS.get(event_id) or MULTI_AZ_EVENTS.get(event_id)
+    if event is not None:
+        message = event.text.format(**values)
+        region.add_event(event.source_type, identifier, list(event.categories), message, event_id)
+
+
+@dataclass(frozen=True, slots=True)
+class EventTemplate:
+    """The source type, categories and text of one RDS event id."""
+
+    source_type: str
+    categories: tuple[str, ...]
+    text: str
+    """A template for `str.format`."""
+
+
+def _load_events(table: str) -> Mapping[str, EventTemplate]:
     return {
-        event_id: Event(source_type, tuple(categories.split(", ")), text)
-        for source_type, of_the_source in _TABLES[table].items()
-        for categories, texts in of_the_source.items()
+        event_id: EventTemplate(source_type, tuple(categories.split(", ")), text)
+        for source_type, by_category in _TABLES[table].items()
+        for categories, texts in by_category.items()
         for event_id, text in texts.items()
     }
 
 
-EVENTS: Final = _events("aurora")
-MULTI_AZ_EVENTS: Final = _events("multi-az")
-"""Of RDS Multi-AZ instances; none of them is an Aurora event (FACTS 4.19, 7.2)."""
-DATABASE_EVENTS: Final = _events("database")
-"""Of RDS DB instances and their snapshots, beside those in EVENTS that both have."""
-CATEGORIES: Final = {
-    source_type: tuple[str, ...](names) for source_type, names in _TABLES["categories"].items()
-}
+AURORA_EVENTS: Final = _load_events("aurora")
+MULTI_AZ_EVENTS: Final = _load_events("multi-az")
+"""Events of Multi-AZ RDS instances. Aurora has none of them (FACTS 4.19, 7.2)."""
+RDS_INSTANCE_EVENTS: Final = _load_events("database")
+"""Events of RDS instances and their snapshots. Those shared with Aurora are in AURORA_EVENTS."""

@@ -1,16 +1,10 @@
-"""Global databases as documents: their members, their primary, and a change that is under way.
+"""The documents of global databases: their members, their primary, and any change in progress.
 
-A `GlobalCluster` is stored in the lab's first Region. These fields of it are the lab's own:
+A `GlobalCluster` is stored in the lab's first Region. Each member's document has `_lab.global`, the cluster's
+*current* role, which its controller reconciles with the global document:
 
-    members  `{"region": …, "resource": …}`, in the order in which the clusters joined
-    primary  resource id of the cluster that has the writer, or None
-    change   the switchover or failover that is under way; see `global_databases/steps.py`
-
-A member's own document has `_lab.global`: the cluster's *present* role, which its worker adapts to the global
-document.
-
-    id       resource id of the global database
-    storage  of a secondary cluster: the server that stands in for its storage, `{"resource": …, "port": …}`
+    id       the global database's resource id
+    storage  for a secondary cluster, the server that emulates its storage: `{"resource": …, "port": …}`
 """
 
 from __future__ import annotations
@@ -26,21 +20,22 @@ from aurora_lab.emulator.controlplane.resources.documents import (
     find_cluster,
 )
 from aurora_lab.emulator.controlplane.resources.shapes import GlobalCluster
-from aurora_lab.emulator.controlplane.state.region_state import LOWER, RegionState, random_id
+from aurora_lab.emulator.controlplane.state.identity import LOWERCASE_ALNUM, random_id
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind, Store
 from aurora_lab.emulator.dataplane.layout import STORAGE_SERVER_PREFIX
 from aurora_lab.emulator.endpoints.dns import Record, Target
 
 
 class GlobalPrivate(TypedDict):
-    """The lab's own fields of a global database."""
+    """The emulator's private fields of a global database."""
 
     members: list[dict[str, str]]
     """`{"region": …, "resource": …}`, in the order in which the clusters joined."""
     primary: str | None
     """Resource id of the cluster that has the writer."""
     change: Any
-    """The switchover or failover that is under way; see `global_databases/steps.py`."""
+    """The switchover or failover in progress; see `global_databases/steps.py`."""
 
 
 class GlobalDatabase(GlobalCluster):
@@ -50,20 +45,20 @@ class GlobalDatabase(GlobalCluster):
 GLOBAL_DATABASE: Final = Kind[GlobalDatabase]("GlobalCluster")
 
 
-def membership(cluster: Cluster) -> Document | None:
-    """A cluster's role in a global database; None if it belongs to none."""
-    found: Document | None = cluster["_lab"].get("global")
-    return found
+def global_membership(cluster: Cluster) -> Document | None:
+    """Return the cluster's role in its global database, or None if it belongs to none."""
+    member: Document | None = cluster["_lab"].get("global")
+    return member
 
 
-def storage_server_of(cluster: Cluster) -> Document | None:
-    """The server that stands in for a secondary cluster's storage; None for any other cluster."""
-    found: Document | None = (membership(cluster) or {}).get("storage")
-    return found
+def secondary_storage_server(cluster: Cluster) -> Document | None:
+    """Return the server that emulates a secondary cluster's storage, or None for any other cluster."""
+    server: Document | None = (global_membership(cluster) or {}).get("storage")
+    return server
 
 
-def as_instance(storage: Document) -> Instance:
-    """The server that stands in for a secondary cluster's storage, in the form of an instance."""
+def storage_as_instance(storage: Document) -> Instance:
+    """Return a minimal instance document for a secondary cluster's storage server."""
     name = storage["resource"]
     return {
         "DBInstanceIdentifier": name,
@@ -74,77 +69,85 @@ def as_instance(storage: Document) -> Instance:
     }
 
 
-def storages(store: Store) -> dict[str, int]:
-    """The storage servers of a Region's secondary clusters: port by resource id."""
-    found = [storage_server_of(cluster) for cluster in store.view(CLUSTER).values()]
-    return {item["resource"]: int(item["port"]) for item in found if item is not None}
+def storage_server_ports(store: Store) -> dict[str, int]:
+    """Return the ports of the secondary clusters' storage servers in this Region, by resource id."""
+    servers = [secondary_storage_server(cluster) for cluster in store.view(CLUSTER).values()]
+    return {item["resource"]: int(item["port"]) for item in servers if item is not None}
 
 
-def new_storage(region: RegionState) -> dict[str, Any]:
-    """A name and a port for a new storage server. Raises NoPortError."""
-    return {"resource": f"{STORAGE_SERVER_PREFIX}{random_id(16, LOWER)}", "port": region.free_port()}
+def allocate_storage_server(region: RegionState) -> dict[str, Any]:
+    """Return a resource id and a free port for a new storage server. Raises NoPortError."""
+    return {
+        "resource": f"{STORAGE_SERVER_PREFIX}{random_id(16, LOWERCASE_ALNUM)}",
+        "port": region.allocate_port(),
+    }
 
 
-def global_of(region: RegionState, cluster: Cluster) -> GlobalDatabase | None:
-    """The global database that a cluster belongs to, if both documents say so."""
-    member = membership(cluster)
+def find_global_database(region: RegionState, cluster: Cluster) -> GlobalDatabase | None:
+    """Return the cluster's global database, provided that each of the two documents refers to the other."""
+    member = global_membership(cluster)
     if member is None:
         return None
-    for found in region.regions.first.store.view(GLOBAL_DATABASE).values():
-        resources = [item["resource"] for item in found["_lab"]["members"]]
-        if found["GlobalClusterResourceId"] == member["id"] and cluster["DbClusterResourceId"] in resources:
-            return found
+    for global_database in region.regions.first.store.view(GLOBAL_DATABASE).values():
+        resources = [item["resource"] for item in global_database["_lab"]["members"]]
+        if (
+            global_database["GlobalClusterResourceId"] == member["id"]
+            and cluster["DbClusterResourceId"] in resources
+        ):
+            return global_database
     return None
 
 
-def leads_others(region: RegionState, cluster: Cluster) -> bool:
-    """Whether a cluster is a primary with secondary clusters."""
-    found = global_of(region, cluster)
+def has_secondary_clusters(region: RegionState, cluster: Cluster) -> bool:
+    """Return whether `cluster` is the primary of a global database that has other members."""
+    global_database = find_global_database(region, cluster)
     return (
-        found is not None
-        and found["_lab"]["primary"] == cluster["DbClusterResourceId"]
-        and len(found["_lab"]["members"]) > 1
+        global_database is not None
+        and global_database["_lab"]["primary"] == cluster["DbClusterResourceId"]
+        and len(global_database["_lab"]["members"]) > 1
     )
 
 
-def member_clusters(region: RegionState, found: GlobalDatabase) -> list[tuple[RegionState, Cluster]]:
-    """The clusters of a global database, each with its Region, the primary first."""
+def member_clusters(
+    region: RegionState, global_database: GlobalDatabase
+) -> list[tuple[RegionState, Cluster]]:
+    """Return the global database's clusters, each with its Region, the primary first."""
     clusters = []
-    for item in found["_lab"]["members"]:
-        there = region.regions.get(item["region"])
-        cluster = find_cluster(there.store, item["resource"]) if there is not None else None
-        if there is not None and cluster is not None:
-            clusters.append((there, cluster))
-    primary = found["_lab"]["primary"]
+    for item in global_database["_lab"]["members"]:
+        member_region = region.regions.get(item["region"])
+        cluster = find_cluster(member_region.store, item["resource"]) if member_region is not None else None
+        if member_region is not None and cluster is not None:
+            clusters.append((member_region, cluster))
+    primary = global_database["_lab"]["primary"]
     return sorted(clusters, key=lambda pair: pair[1]["DbClusterResourceId"] != primary)
 
 
-def write_global(
-    region: RegionState, found: GlobalDatabase, change: Callable[[GlobalDatabase], None]
+def update_global_database(
+    region: RegionState, global_database: GlobalDatabase, change: Callable[[GlobalDatabase], None]
 ) -> None:
-    """Change a global database's document, and nothing else.
+    """Apply `change` to a global database's document in a transaction.
 
-    The first Region's state file is always locked last: inside a transaction on it, no other file is read.
+    `change` must touch nothing else. The first Region's state file is always locked last, so no other state file may
+    be read inside this transaction.
     """
     first = region.regions.first
     with first.store.transaction():
         for item in first.store.all(GLOBAL_DATABASE):
-            if item["GlobalClusterResourceId"] == found["GlobalClusterResourceId"]:
+            if item["GlobalClusterResourceId"] == global_database["GlobalClusterResourceId"]:
                 change(item)
                 first.store.put(GLOBAL_DATABASE, item["GlobalClusterIdentifier"], item)
 
 
-def wake_members(region: RegionState, found: GlobalDatabase) -> None:
-    """Wake the workers of all members."""
-    for there, cluster in member_clusters(region, found):
-        there.wake(cluster["DBClusterIdentifier"])
+def wake_member_controllers(region: RegionState, global_database: GlobalDatabase) -> None:
+    for member_region, cluster in member_clusters(region, global_database):
+        member_region.wake_cluster(cluster["DBClusterIdentifier"])
 
 
-def global_records(region: RegionState) -> dict[str, Record]:
-    """The writer endpoints of the global databases that have their primary in this Region (FACTS 3.6)."""
-    zone = {}
-    for found in region.regions.first.store.view(GLOBAL_DATABASE).values():
-        primary = found["_lab"]["primary"]
+def global_dns_records(region: RegionState) -> dict[str, Record]:
+    """Return the writer endpoints of the global databases whose primary is in this Region (FACTS 3.6)."""
+    records = {}
+    for global_database in region.regions.first.store.view(GLOBAL_DATABASE).values():
+        primary = global_database["_lab"]["primary"]
         cluster = find_cluster(region.store, primary) if primary else None
         if cluster is not None:
             writer = region.store.view(INSTANCE).get(cluster["_lab"]["writer"] or "")
@@ -153,8 +156,11 @@ def global_records(region: RegionState) -> dict[str, Record]:
                 for item in [writer]
                 if item
             ]
-            nothing = (
-                f"the primary cluster of global database {found['GlobalClusterIdentifier']} has no writer"
+            no_target_reason = (
+                f"the primary cluster of global database {global_database['GlobalClusterIdentifier']} has no "
+                "writer"
             )
-            zone[found["Endpoint"]] = Record(found["Endpoint"], tuple(targets), nothing)
-    return zone
+            records[global_database["Endpoint"]] = Record(
+                global_database["Endpoint"], tuple(targets), no_target_reason
+            )
+    return records

@@ -1,7 +1,7 @@
-"""The metrics that the region measures, and CloudWatch shows in the namespace AWS/RDS.
+"""Buffers the metrics that CloudWatch shows in the namespace AWS/RDS.
 
-Samples wait here until the next request to CloudWatch, because moto is imported only at the first one. The
-newest samples of each metric are also kept here, for alarms and other readers.
+Samples stay here until the next CloudWatch request, because moto isn't imported before the first one. Each metric's
+recent samples are also kept for alarms and other consumers.
 """
 
 from __future__ import annotations
@@ -13,102 +13,107 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 
 NAMESPACE = "AWS/RDS"
-KEPT = 20_000
-"""The number of samples that wait at most; older ones are dropped."""
-KEPT_EACH = 300
-"""The samples kept of each metric: an alarm looks back 15 minutes (FACTS 6.10), at up to 15 readers."""
-KEPT_METRICS = 2000
-"""The number of metrics whose newest samples are kept; the oldest metrics are dropped first."""
+MAX_PENDING_SAMPLES = 20_000
+"""Beyond this, the oldest samples are dropped."""
+MAX_SAMPLES_PER_METRIC = 300
+"""Enough for an alarm that covers 15 minutes (FACTS 6.10) of up to 15 readers."""
+MAX_METRICS = 2000
+"""The number of metrics whose recent samples are kept. The oldest metrics are dropped first."""
 
 Dimensions = tuple[tuple[str, str], ...]
 
 
 @dataclass(slots=True)
-class Spread:
-    """One metric's values in one lab minute, one a second, in the form of CloudWatch's statistic sets."""
+class StatisticSet:
+    """A CloudWatch statistic set: the summary of a metric's per-second values in one lab minute."""
 
     total: float = 0.0
-    low: float = 0.0
-    high: float = 0.0
+    minimum: float = 0.0
+    maximum: float = 0.0
     count: int = 0
 
     @property
     def average(self) -> float:
-        """The average of the values. Raises ZeroDivisionError if there are none."""
+        """Raises ZeroDivisionError if the set is empty."""
         return self.total / self.count
 
     def add(self, value: float, changes: Sequence[tuple[int, float]], seconds: int) -> None:
-        """Add `seconds` values, one a second: `value`, then each of `changes` from its second on."""
+        """Add one value per second for `seconds` seconds, starting with `value`.
+
+        Each `(second, value)` in `changes` sets the value from that second on.
+        """
         since, changes = 1, changes if seconds else ()
-        for second, later in (*changes, (seconds + 1, value)):
+        for second, next_value in (*changes, (seconds + 1, value)):
             if second > since:
-                self.low = min(self.low, value) if self.count else value
-                self.high = max(self.high, value) if self.count else value
+                self.minimum = min(self.minimum, value) if self.count else value
+                self.maximum = max(self.maximum, value) if self.count else value
                 self.total += value * (second - since)
                 self.count += second - since
-            value, since = later, second
+            value, since = next_value, second
 
-    def times(self, factor: float) -> Spread:
-        return Spread(self.total * factor, self.low * factor, self.high * factor, self.count)
+    def scaled_by(self, factor: float) -> StatisticSet:
+        return StatisticSet(self.total * factor, self.minimum * factor, self.maximum * factor, self.count)
 
 
 @dataclass(frozen=True, slots=True)
-class Sample:
-    """One value of one metric at one moment."""
+class MetricSample:
+    """One data point of a metric."""
 
     name: str
-    about: tuple[Dimensions, ...]
+    dimension_sets: tuple[Dimensions, ...]
     """Every set of dimensions under which CloudWatch shows the sample."""
     value: float
     unit: str
-    """CloudWatch's name of the unit: Bytes, Count, Milliseconds …"""
+    """CloudWatch's name for the unit, such as Bytes, Count or Milliseconds."""
     at: datetime
-    spread: Spread | None = None
-    """For a sample that stands for several values: these; then `value` is their average."""
+    statistics: StatisticSet | None = None
+    """Set if the sample summarizes several values. `value` is then their average."""
 
 
-class Metrics:
-    """Samples that CloudWatch has not received yet, and the newest of all. Safe to share between threads."""
+class MetricBuffer:
+    """Holds the samples that CloudWatch hasn't received yet, and each metric's recent ones. Thread-safe."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._waiting: deque[Sample] = deque(maxlen=KEPT)
-        self._newest: dict[tuple[str, Dimensions], deque[Sample]] = {}
+        self._pending: deque[MetricSample] = deque(maxlen=MAX_PENDING_SAMPLES)
+        self._recent: dict[tuple[str, Dimensions], deque[MetricSample]] = {}
 
-    def note(
+    def record(
         self,
         name: str,
         value: float,
         unit: str,
-        *about: Mapping[str, str],
+        *dimension_sets: Mapping[str, str],
         at: datetime | None = None,
-        spread: Spread | None = None,
+        statistics: StatisticSet | None = None,
     ) -> None:
-        """Add a sample of now (or of `at`) under each of the given sets of dimensions."""
-        sets = tuple(_sorted(each) for each in about)
-        sample = Sample(name, sets, value, unit, at or datetime.now(UTC), spread)
+        """Add a sample under each of the dimension sets. `at` defaults to now."""
+        sorted_sets = tuple(_sorted_dimensions(dimensions) for dimensions in dimension_sets)
+        sample = MetricSample(name, sorted_sets, value, unit, at or datetime.now(UTC), statistics)
         with self._lock:
-            self._waiting.append(sample)
-            for each in sets:
-                self._newest.setdefault((name, each), deque(maxlen=KEPT_EACH)).append(sample)
-            while len(self._newest) > KEPT_METRICS:
-                del self._newest[next(iter(self._newest))]
+            self._pending.append(sample)
+            for dimensions in sorted_sets:
+                self._recent.setdefault((name, dimensions), deque(maxlen=MAX_SAMPLES_PER_METRIC)).append(
+                    sample
+                )
+            while len(self._recent) > MAX_METRICS:
+                del self._recent[next(iter(self._recent))]
 
-    def newest(self, name: str, **dimensions: str) -> list[Sample]:
-        """The last samples of a metric with exactly these dimensions, oldest first; 300 at most.
+    def recent_samples(self, name: str, **dimensions: str) -> list[MetricSample]:
+        """Return up to 300 recent samples of the metric with exactly these dimensions, oldest first.
 
-        The samples of a cluster's instances that were taken in the same lab minute have the same time.
+        Samples of a cluster's instances from the same lab minute share a timestamp.
         """
         with self._lock:
-            return list(self._newest.get((name, _sorted(dimensions)), ()))
+            return list(self._recent.get((name, _sorted_dimensions(dimensions)), ()))
 
-    def drain(self) -> list[Sample]:
-        """Remove and return all waiting samples, oldest first."""
+    def drain(self) -> list[MetricSample]:
+        """Remove and return all pending samples, oldest first."""
         with self._lock:
-            found = list(self._waiting)
-            self._waiting.clear()
-        return found
+            samples = list(self._pending)
+            self._pending.clear()
+        return samples
 
 
-def _sorted(dimensions: Mapping[str, str]) -> Dimensions:
+def _sorted_dimensions(dimensions: Mapping[str, str]) -> Dimensions:
     return tuple(sorted(dimensions.items()))

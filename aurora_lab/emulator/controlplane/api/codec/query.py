@@ -44,7 +44,7 @@ UNSET_FIELD_VALUES = (None, "", "false", "0")
 
 
 class FieldNode:
-    """A node in the tree of dotted form field names, such as `Tags.Tag.1.EventKey`."""
+    """A node in the tree of dotted form field names, such as `Tags.Tag.1.KmsKey`."""
 
     __slots__ = ("children", "value")
 
@@ -63,7 +63,7 @@ class QueryCodec:
         self.namespace = str(service.metadata.get("xmlNamespace", ""))
 
     def resolve_operation(self, request: HttpRequest) -> OperationModel:
-        """Return the operation named by the field `Action`. `Version` must be the API's only version."""
+        """Return the operation named by the field `Action`. `InstalledVersion` must be the API's only version."""
         if request.method not in ("GET", "POST"):
             raise AwsError(
                 "MethodNotAllowed",

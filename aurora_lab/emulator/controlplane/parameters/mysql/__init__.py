@@ -1,1 +1,1 @@
-"""The parameter groups of Aurora MySQL. Their parameters are a table, so no server has to be asked for them."""
+"""The parameter groups of Aurora MySQL. Their parameters come from a static table, so no server is queried."""

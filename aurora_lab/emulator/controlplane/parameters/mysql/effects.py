@@ -1,92 +1,94 @@
-"""The values from Aurora MySQL's parameter groups as a MySQL server takes them."""
+"""Validates the values in Aurora MySQL's parameter groups, and converts them to server options."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 
-from aurora_lab.emulator.controlplane.parameters.mysql.table import table
-from aurora_lab.emulator.controlplane.parameters.parameter import (
-    BOOLEANS,
+from aurora_lab.emulator.controlplane.parameters.formulas import (
     FormulaError,
     Host,
-    Parameter,
-    evaluate,
+    evaluate_formula,
     is_formula,
 )
+from aurora_lab.emulator.controlplane.parameters.mysql.table import load_table
+from aurora_lab.emulator.controlplane.parameters.parameter import BOOLEAN_SPELLINGS, Parameter
 from aurora_lab.emulator.controlplane.state.common import invalid_parameter_combination
 
-DEFAULT_SET = "utf8mb4"
-FOLLOW_THE_SERVER = (
+DEFAULT_CHARACTER_SET = "utf8mb4"
+DERIVED_CHARACTER_SETS = (
     "character_set_client",
     "character_set_connection",
     "character_set_database",
     "character_set_results",
 )
-"""A server has no options for these: they are as `character_set_server`, and a client can name others."""
+"""Variables without a server option. They equal `character_set_server` unless a client sets them."""
 
 
 def server_options(values: Mapping[str, str], host: Host) -> dict[str, str]:
-    """The server's options for the values that users have set, by the options' names, with underscores.
+    """Return the server options for the values that users have set, keyed by name with underscores.
 
-    An option is named as its variable, except `default_time_zone`, which sets `time_zone`.
+    Each option has the name of its variable, except `default_time_zone`, which sets `time_zone`.
     """
-    known = table()
-    found = {
+    table = load_table()
+    options = {
         name: resolved
         for name, value in values.items()
-        if name in known.parameters and name not in known.decided
-        if (resolved := _resolved(known.parameters[name], value, host)) is not None
+        if name in table.parameters and name not in table.never_applied
+        if (resolved := _resolve_value(table.parameters[name], value, host)) is not None
     }
-    if (zone := found.pop("time_zone", None)) is not None:
-        found["default_time_zone"] = zone
-    if "collation_server" in found and not _fits(found["collation_server"], values):
-        del found["collation_server"]  # a reset has left it alone, and the server would not start
-    return found
+    if (zone := options.pop("time_zone", None)) is not None:
+        options["default_time_zone"] = zone
+    if "collation_server" in options and not _is_compatible_collation(options["collation_server"], values):
+        del options["collation_server"]  # Left over from a reset. The server would not start with it.
+    return options
 
 
-def check_together(values: Mapping[str, str]) -> None:
-    """Check a group's values that depend on each other. Raises InvalidParameterCombination."""
+def validate_character_sets(values: Mapping[str, str]) -> None:
+    """Raise InvalidParameterCombination if a group's character sets and collations don't match."""
     collation = values.get("collation_server")
-    if collation is not None and not _fits(collation, values):
+    if collation is not None and not _is_compatible_collation(collation, values):
         raise invalid_parameter_combination(
-            f"collation_server {collation} is not one of character_set_server {_set_of(values)}: set both."
+            f"collation_server {collation} is not one of character_set_server {_server_character_set(values)}: "
+            "set both."
         )
-    for name in FOLLOW_THE_SERVER:
-        if name in values and _plain(values[name]) != _set_of(values):
+    for name in DERIVED_CHARACTER_SETS:
+        if name in values and _normalize_character_set(values[name]) != _server_character_set(values):
             raise invalid_parameter_combination(
-                f"{name} {values[name]} is not character_set_server, which is {_set_of(values)} and which a server "
+                f"{name} {values[name]} is not character_set_server, which is {_server_character_set(values)} "
+                "and which a server "
                 "here uses for both: set both, or let clients name their character set."
             )
-    own = values.get("collation_connection")
-    if own is not None and own != collation:
+    connection_collation = values.get("collation_connection")
+    if connection_collation is not None and connection_collation != collation:
         raise invalid_parameter_combination(
-            f"collation_connection {own} is not collation_server, which a server here uses for both: set both."
+            f"collation_connection {connection_collation} is not collation_server, which a server here uses for "
+            "both: set both."
         )
 
 
-def _set_of(values: Mapping[str, str]) -> str:
-    return _plain(values.get("character_set_server", DEFAULT_SET))
+def _server_character_set(values: Mapping[str, str]) -> str:
+    return _normalize_character_set(values.get("character_set_server", DEFAULT_CHARACTER_SET))
 
 
-def _plain(character_set: str) -> str:
-    """`utf8` is MySQL's old name for `utf8mb3`."""
+def _normalize_character_set(character_set: str) -> str:
+    """Return the name in lower case, with MySQL's old alias `utf8` replaced by `utf8mb3`."""
     return "utf8mb3" if character_set.lower() == "utf8" else character_set.lower()
 
 
-def _fits(collation: str, values: Mapping[str, str]) -> bool:
-    return collation.partition("_")[0] == _set_of(values)
+def _is_compatible_collation(collation: str, values: Mapping[str, str]) -> bool:
+    return collation.partition("_")[0] == _server_character_set(values)
 
 
-def _resolved(parameter: Parameter, value: str, host: Host) -> str | None:
+def _resolve_value(parameter: Parameter, value: str, host: Host) -> str | None:
     if parameter.kind == "boolean":
-        return BOOLEANS[value.lower()].upper()
+        return BOOLEAN_SPELLINGS[value.lower()].upper()
     if parameter.kind == "list":
         return ",".join(item.strip() for item in value.split(",") if item.strip())
     if parameter.kind == "string" or (parameter.kind == "float" and not is_formula(value)):
         return value
     try:
-        number = evaluate(value, host) if is_formula(value) else int(value)
+        number = evaluate_formula(value, host) if is_formula(value) else int(value)
     except FormulaError:
         return None
     low, high = parameter.bounds
-    return str(int(min(max(number, low), high, table().most.get(parameter.name, high))))
+    return str(int(min(max(number, low), high, load_table().maximums.get(parameter.name, high))))

@@ -1,4 +1,4 @@
-"""Reads `parameters.toml`."""
+"""Loads the parameters of Aurora MySQL from `parameters.toml`."""
 
 from __future__ import annotations
 
@@ -10,55 +10,60 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
-from aurora_lab.emulator.controlplane.parameters.aurora import BOTH, CLUSTER
+from aurora_lab.emulator.controlplane.parameters.aurora import BOTH_LEVELS, CLUSTER_LEVEL
 from aurora_lab.emulator.controlplane.parameters.parameter import Parameter
 
 
-class Table(NamedTuple):
+class ParameterTable(NamedTuple):
     parameters: Mapping[str, Parameter]
-    """By name, in the order of the names."""
-    most: Mapping[str, int]
-    """The lab's maximums, whatever a group says: a server has less memory here than on AWS."""
-    decided: frozenset[str]
-    """Parameters about which the servers aren't told."""
-    since_84: frozenset[str]
-    values_of_84: Mapping[str, str]
+    """Keyed and sorted by name."""
+    maximums: Mapping[str, int]
+    """Limits that override a group's values, because a server has less memory here than on AWS."""
+    never_applied: frozenset[str]
+    """Parameters that are not passed to the servers."""
+    added_in_84: frozenset[str]
+    defaults_in_84: Mapping[str, str]
 
 
 @cache
-def table() -> Table:
-    """Read when it is first needed: most regions have no MySQL."""
-    read = tomllib.loads(Path(__file__).with_name("parameters.toml").read_text(encoding="utf-8"))
-    rows = sorted((*read["cluster"], *read["both"]), key=lambda row: str(row["name"]))
-    of_clusters = {row["name"] for row in read["cluster"]}
-    return Table(
+def load_table() -> ParameterTable:
+    """Load the table on first use, because most regions never run MySQL."""
+    data = tomllib.loads(Path(__file__).with_name("parameters.toml").read_text(encoding="utf-8"))
+    rows = sorted((*data["cluster"], *data["both"]), key=lambda row: str(row["name"]))
+    cluster_only_names = {row["name"] for row in data["cluster"]}
+    return ParameterTable(
         MappingProxyType(
-            {row["name"]: _parameter(row, read, of_cluster=row["name"] in of_clusters) for row in rows}
+            {
+                row["name"]: _build_parameter(row, data, cluster_only=row["name"] in cluster_only_names)
+                for row in rows
+            }
         ),
         MappingProxyType({row["name"]: row["most"] for row in rows if "most" in row}),
-        frozenset(read["decided"]),
-        frozenset(read["since_84"]),
-        MappingProxyType(read["values_of_84"]),
+        frozenset(data["decided"]),
+        frozenset(data["since_84"]),
+        MappingProxyType(data["values_of_84"]),
     )
 
 
-def parameters(family: str, level: str) -> dict[str, Parameter]:
-    """A family's parameters by name. `level`: `cluster` or `instance`."""
-    older = family.endswith("8.0")
-    unknown, values = (table().since_84, {}) if older else (frozenset[str](), table().values_of_84)
+def mysql_parameters(family: str, level: str) -> dict[str, Parameter]:
+    """Return a family's parameters by name. `level` is `cluster` or `instance`."""
+    is_80 = family.endswith("8.0")
+    excluded, defaults = (
+        (load_table().added_in_84, {}) if is_80 else (frozenset[str](), load_table().defaults_in_84)
+    )
     return {
-        name: replace(item, value=values[name], source="system") if name in values else item
-        for name, item in table().parameters.items()
-        if level in item.levels and name not in unknown
+        name: replace(item, value=defaults[name], source="system") if name in defaults else item
+        for name, item in load_table().parameters.items()
+        if level in item.levels and name not in excluded
     }
 
 
-def _parameter(row: Mapping[str, Any], lists: Mapping[str, Any], *, of_cluster: bool) -> Parameter:
-    fields = dict(_fields(row))
+def _build_parameter(row: Mapping[str, Any], lists: Mapping[str, Any], *, cluster_only: bool) -> Parameter:
+    fields = dict(_parameter_fields(row))
     if str(fields.get("allowed", "")).startswith("@"):
         fields["allowed"] = ",".join(lists[fields["allowed"][1:]])
-    return Parameter(**fields, levels=CLUSTER if of_cluster else BOTH)
+    return Parameter(**fields, levels=CLUSTER_LEVEL if cluster_only else BOTH_LEVELS)
 
 
-def _fields(row: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
+def _parameter_fields(row: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
     return ((name, value) for name, value in row.items() if name != "most")

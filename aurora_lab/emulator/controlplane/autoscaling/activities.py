@@ -1,0 +1,263 @@
+"""Scaling activities, which create or delete instances until a cluster has the desired number of readers.
+
+An activity's status determines its next step, so a killed region resumes it:
+
+    status        action                                                 → next status
+    Pending       create and delete readers through the RDS API          → InProgress, Failed
+    InProgress    wait until each of them is available or deleted        → Successful, Failed
+
+AWS has not published its descriptions and messages for Aurora. These follow the pattern that it documents for other
+services ("Setting desired count to 1.", "Change successfully fulfilled by ecs.").
+"""
+
+from __future__ import annotations
+
+import uuid
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, Any
+
+from aurora_lab.emulator.controlplane.api.errors import AwsError
+from aurora_lab.emulator.controlplane.autoscaling.documents import (
+    ALARM_SIDES,
+    READER_NAME_PREFIX,
+    RESOURCE_TAG,
+    TARGET,
+    UNFINISHED_STATUSES,
+    Activity,
+    Policy,
+    Target,
+    alarm_name,
+    build_activity,
+    can_scale,
+    find_target_cluster,
+    is_autoscaled_reader,
+    list_activities,
+    list_readers,
+    parse_tracking_rule,
+    store_activity,
+)
+from aurora_lab.emulator.controlplane.clusters.documents import load_instances
+from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Cluster
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import pick_fields
+from aurora_lab.models.target_tracking import Decision, Hold, Past
+
+if TYPE_CHECKING:
+    from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions
+
+
+AUTOSCALED_PROMOTION_TIER = 15
+"""Readers that auto scaling creates have the lowest failover priority (FACTS 6.7)."""
+NOT_SCALED_REASONS = (Hold.AT_MAXIMUM, Hold.AT_MINIMUM, Hold.AT_DESIRED)
+"""Reasons not to scale for which AWS records an activity."""
+
+
+def enforce_capacity_range(region: RegionState, target: Target, cluster: Cluster) -> None:
+    """Scale the readers into the target's range if the cluster is available (API `RegisterScalableTarget`)."""
+    resource_id = target["ResourceId"]
+    if not can_scale(region, cluster) or find_unfinished_activity(region, resource_id) is not None:
+        return
+    readers = len(list_readers(region, cluster))
+    if readers < target["MinCapacity"]:
+        desired = target["MinCapacity"]
+        start_activity(region, resource_id, cluster, desired, f"minimum capacity was set to {desired}")
+    elif readers > target["MaxCapacity"]:
+        desired = max(target["MaxCapacity"], readers - count_autoscaled_readers(region, resource_id, cluster))
+        if desired < readers:
+            cause = f"maximum capacity was set to {target['MaxCapacity']}"
+            start_activity(region, resource_id, cluster, desired, cause)
+
+
+def start_activity(
+    region: RegionState,
+    resource_id: str,
+    cluster: Cluster,
+    desired_readers: int,
+    cause: str,
+    *,
+    direction: str | None = None,
+    cooldown: float | None = None,
+) -> None:
+    """Store an activity that scales the cluster to `desired_readers`.
+
+    The newest auto-scaled readers are removed first. AWS does not document its order.
+
+    If a policy triggered the activity, `direction` is `out` or `in`, which starts a cooldown, and `cooldown` is the
+    policy's ScaleOutCooldown.
+    """
+    readers = list_readers(region, cluster)
+    activity = build_activity(
+        region, resource_id, f"Setting read replica count to {desired_readers}.", cause, "Pending"
+    )
+    surplus = len(readers) - desired_readers
+    autoscaled = [
+        item["DBInstanceIdentifier"] for item in readers if is_autoscaled_reader(region, resource_id, item)
+    ]
+    activity["_lab"].update(
+        {
+            "to": desired_readers,
+            "direction": direction,
+            "cooldown": cooldown,
+            "add": [f"{READER_NAME_PREFIX}{uuid.uuid4()}" for _ in range(-surplus)],
+            "remove": autoscaled[::-1][: max(surplus, 0)],
+        }
+    )
+    store_activity(region, activity)
+
+
+def apply_scaling_decision(
+    region: RegionState, cluster: Cluster, policies: list[Policy], decision: Decision
+) -> None:
+    """Start the activity that the model decided on, or record why an alarm did not cause scaling."""
+    if decision.policy is None:
+        return
+    policy = policies[decision.policy]
+    resource_id = policy["ResourceId"]
+    readers = len(list_readers(region, cluster))
+    is_scale_out = policy["_lab"]["alarms"]["High"]["state"] == "ALARM"
+    alarm = alarm_name(policy, ALARM_SIDES[0] if is_scale_out else ALARM_SIDES[1])
+    cause = f"monitor alarm {alarm} in state ALARM triggered policy {policy['PolicyName']}"
+    if decision.to is not None:
+        start_activity(
+            region,
+            resource_id,
+            cluster,
+            decision.to,
+            cause,
+            direction="out" if decision.to > readers else "in",
+            cooldown=parse_tracking_rule(policy["TargetTrackingScalingPolicyConfiguration"]).out_cooldown,
+        )
+    elif decision.hold in NOT_SCALED_REASONS:
+        _record_not_scaled(region, resource_id, decision.hold, cause, readers)
+
+
+def scale_out_cooldowns(region: RegionState, resource_id: str) -> dict[str, float]:
+    """Return the ScaleOutCooldown, in seconds, that each policy scale-out started with, by activity id."""
+    return {
+        item["ActivityId"]: seconds
+        for item in list_activities(region, resource_id)
+        if item["_lab"].get("direction") == "out" and (seconds := item["_lab"].get("cooldown")) is not None
+    }
+
+
+def find_unfinished_activity(region: RegionState, resource_id: str) -> Activity | None:
+    return next(
+        (item for item in list_activities(region, resource_id) if item["StatusCode"] in UNFINISHED_STATUSES),
+        None,
+    )
+
+
+def count_autoscaled_readers(region: RegionState, resource_id: str, cluster: Cluster) -> int:
+    return sum(is_autoscaled_reader(region, resource_id, item) for item in list_readers(region, cluster))
+
+
+def last_scaling(region: RegionState, target: Target) -> Past:
+    """Return the last scaling by the target's policies, with ages in lab seconds."""
+    past, now = target["_lab"]["past"], datetime.now(UTC).timestamp()
+
+    def age(key: str) -> float | None:
+        return None if past.get(key) is None else (now - past[key]) * region.clock.scale
+
+    return Past(past.get("out_to", 0), age("out_at"), age("in_at"))
+
+
+def advance_activity(region: RegionState, instance_actions: InstanceActions, activity: Activity) -> None:
+    """Run the next step of an unfinished activity."""
+    cluster = find_target_cluster(region, activity["ResourceId"])
+    if cluster is None:
+        _finish_activity(region, activity, "the DB cluster is gone")
+    elif activity["StatusCode"] == "Pending":
+        try:
+            _create_and_delete_readers(region, instance_actions, cluster, activity)
+        except AwsError as error:
+            _finish_activity(region, activity, error.message)
+        else:
+            activity["StatusCode"] = "InProgress"
+            activity["StatusMessage"] = (
+                f"Successfully set read replica count to {activity['_lab']['to']}. "
+                "Waiting for change to be fulfilled by rds."
+            )
+            store_activity(region, activity)
+    else:
+        _finish_if_fulfilled(region, cluster, activity)
+
+
+def _create_and_delete_readers(
+    region: RegionState, instance_actions: InstanceActions, cluster: Cluster, activity: Activity
+) -> None:
+    for name in activity["_lab"]["add"]:
+        if region.store.get(INSTANCE, name) is None:
+            writer = region.store.get(INSTANCE, cluster["_lab"]["writer"] or "")
+            if writer is None:
+                raise AwsError("InvalidDBClusterStateFault", "the DB cluster has no writer")
+            instance_actions.create_db_instance(
+                DBInstanceIdentifier=name,
+                DBInstanceClass=writer["DBInstanceClass"],
+                Engine=writer["Engine"],
+                DBClusterIdentifier=cluster["DBClusterIdentifier"],
+                PromotionTier=AUTOSCALED_PROMOTION_TIER,
+                Tags=[{"Key": RESOURCE_TAG, "Value": activity["ResourceId"]}],
+            )
+    for name in activity["_lab"]["remove"]:
+        reader = region.store.get(INSTANCE, name)
+        # Don't delete a reader that a failover has promoted to writer.
+        if reader and reader["DBInstanceStatus"] != "deleting" and name != cluster["_lab"]["writer"]:
+            instance_actions.delete_db_instance(DBInstanceIdentifier=name, SkipFinalSnapshot=True)
+
+
+def _finish_if_fulfilled(region: RegionState, cluster: Cluster, activity: Activity) -> None:
+    private = activity["_lab"]
+    statuses = {
+        item["DBInstanceIdentifier"]: item["DBInstanceStatus"] for item in load_instances(region, cluster)
+    }
+    added = [statuses[name] for name in private["add"] if name in statuses]
+    if private["add"] and not added:
+        _finish_activity(region, activity, "the new readers were deleted")
+        return
+    all_removed = all(statuses.get(name) != "deleting" for name in private["remove"])
+    if all_removed and all(status == "available" for status in added):
+        _finish_activity(region, activity)
+
+
+def _finish_activity(region: RegionState, activity: Activity, failure: str | None = None) -> None:
+    private, now = activity["_lab"], datetime.now(UTC).timestamp()
+    description = f"set read replica count to {private['to']}."
+    if failure is None:
+        status, message = "Successful", f"Successfully {description} Change successfully fulfilled by rds."
+    else:
+        status, message = "Failed", f"Failed to {description} Reason: {failure}"
+    activity.update({"StatusCode": status, "StatusMessage": message, "EndTime": region.now()})
+    with region.store.transaction():
+        store_activity(region, activity)
+        target = region.store.get(TARGET, activity["ResourceId"])
+        if target is None or failure is not None:
+            return
+        if private["direction"] == "out":
+            # A scale-out ends the cooldown of a scale-in (model, rule 10).
+            target["_lab"]["past"] = {"out_to": private["to"], "out_at": now}
+        elif private["direction"] == "in":
+            target["_lab"]["past"]["in_at"] = now
+        region.store.put(TARGET, activity["ResourceId"], target)
+
+
+def _record_not_scaled(region: RegionState, resource_id: str, hold: Hold, cause: str, readers: int) -> None:
+    """Record why an alarm did not cause scaling. Skip repeats, because the alarm stays in its state."""
+    newest = next(iter(list_activities(region, resource_id)), None)
+    code = hold.value
+    if newest and [reason["Code"] for reason in newest.get("NotScaledReasons", [])] == [code]:
+        return
+    target = region.store.get(TARGET, resource_id)
+    capacity_fields = {Hold.AT_MAXIMUM: ("MaxCapacity",), Hold.AT_MINIMUM: ("MinCapacity",)}
+    details: Any = (
+        pick_fields(target or {}, capacity_fields[hold])
+        if hold in capacity_fields
+        else {"CurrentCapacity": readers}
+    )
+    status = "Successful" if hold is Hold.AT_DESIRED else "Failed"
+    activity = build_activity(
+        region, resource_id, "Attempting to scale due to alarm triggered", cause, status
+    )
+    details["Code"] = code
+    activity["NotScaledReasons"] = [details]
+    activity["EndTime"] = activity["StartTime"]
+    store_activity(region, activity)

@@ -1,0 +1,166 @@
+"""The two CloudWatch alarms of each scaling policy: their evaluation and their CloudWatch definitions.
+
+A datapoint is the metric of all readers in one lab minute. The region samples at most once per real second
+(`SAMPLE_LAB_SECONDS`), so when the lab clock's scale exceeds 60, a datapoint is one such sample. CloudWatch shows a
+period of 60 seconds, as on AWS. These are lab seconds, whereas the metrics have real timestamps.
+
+Application Auto Scaling owns the alarms. If a user deletes or changes one in CloudWatch, it is restored at the next
+check. On AWS that would break the policy, and AWS warns against it (FACTS 6.10).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+
+from aurora_lab.emulator.controlplane.autoscaling.documents import (
+    ALARM_SIDES,
+    POLICY,
+    Policy,
+    alarm_name,
+    parse_cluster_name,
+    parse_tracking_rule,
+    tracked_metric,
+)
+from aurora_lab.emulator.controlplane.state.metrics import NAMESPACE, MetricSample
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.models.target_tracking import (
+    HIGH_POINTS,
+    LOW_POINTS,
+    SPARE_POINTS,
+    AlarmState,
+    Point,
+    Reading,
+    Tracking,
+    average,
+    high_alarm,
+    low_alarm,
+)
+
+PERIOD_SECONDS = 60
+MAX_SAMPLE_DELAY_MINUTES = 3.5
+"""After this many lab minutes without a sample, a minute is recorded as a missing datapoint."""
+MIN_SAMPLE_INTERVAL_SECONDS = 1.0
+"""In real seconds."""
+STATISTICS: dict[str, Callable[[Sequence[float]], Point]] = {
+    "Average": average,
+    "Sum": sum,
+    "Minimum": min,
+    "Maximum": max,
+    "SampleCount": len,
+}
+
+
+@dataclass(frozen=True, slots=True)
+class ScalingAlarm:
+    """A scaling policy's alarm, in the form in which it is published to CloudWatch."""
+
+    name: str
+    definition: Mapping[str, object]
+    """The arguments of moto's `put_metric_alarm`."""
+    state: str
+    reason: str
+    since: datetime
+
+
+def collect_datapoints(region: RegionState, policy: Policy, now: datetime) -> bool:
+    """Append new datapoints to a policy and evaluate its alarms. Return False if there are none."""
+    private = policy["_lab"]
+    configuration = policy["TargetTrackingScalingPolicyConfiguration"]
+    name, statistic, unit = tracked_metric(configuration)
+    last_seen = datetime.fromisoformat(private.get("seen") or policy["CreationTime"])
+    samples = region.metrics.recent_samples(
+        name, DBClusterIdentifier=parse_cluster_name(policy["ResourceId"]), Role="READER"
+    )
+    samples = [sample for sample in samples if unit in (None, sample.unit)]
+    datapoints = _aggregate_samples(samples, STATISTICS[statistic], last_seen)
+    minute = timedelta(seconds=max(region.clock.to_real_seconds(PERIOD_SECONDS), MIN_SAMPLE_INTERVAL_SECONDS))
+    if not datapoints and now - last_seen > minute * MAX_SAMPLE_DELAY_MINUTES:
+        datapoints = [(last_seen + minute, None, 0)]
+    if not datapoints:
+        return False
+    points = [*private["points"], *(point for _, point, _ in datapoints)]
+    private["points"] = points[-LOW_POINTS - SPARE_POINTS :]
+    private["seen"] = datapoints[-1][0].isoformat()
+    private["reporters"] = datapoints[-1][2]
+    _evaluate_alarms(region, policy, parse_tracking_rule(configuration))
+    return True
+
+
+def policy_reading(policy: Policy) -> Reading:
+    """Return a policy's alarm states and newest datapoint, as input for the scaling model."""
+    private = policy["_lab"]
+    high, low = (AlarmState(private["alarms"][side]["state"]) for side in ALARM_SIDES)
+    points = private["points"]
+    return Reading(
+        parse_tracking_rule(policy["TargetTrackingScalingPolicyConfiguration"]),
+        points[-1] if points else None,
+        high,
+        low,
+        private.get("reporters"),
+    )
+
+
+def cloudwatch_alarms(region: RegionState) -> list[ScalingAlarm]:
+    return [
+        _build_cloudwatch_alarm(policy, side) for policy in region.store.all(POLICY) for side in ALARM_SIDES
+    ]
+
+
+def _aggregate_samples(
+    samples: Sequence[MetricSample], statistic: Callable[[Sequence[float]], Point], after: datetime
+) -> list[tuple[datetime, Point, int]]:
+    """Return the time, the datapoint and the number of readers for each minute.
+
+    All samples of one minute have the same timestamp.
+    """
+    times = sorted({sample.at for sample in samples if sample.at > after})
+    values = {at: [sample.value for sample in samples if sample.at == at] for at in times}
+    return [(at, statistic(readings), len(readings)) for at, readings in values.items()]
+
+
+def _evaluate_alarms(region: RegionState, policy: Policy, rule: Tracking) -> None:
+    points: list[Point] = policy["_lab"]["points"]
+    for side, evaluate in zip(ALARM_SIDES, (high_alarm, low_alarm), strict=True):
+        alarm = policy["_lab"]["alarms"][side]
+        state = evaluate(points, rule, AlarmState(alarm["state"]))
+        if state.value != alarm["state"]:
+            alarm.update(
+                state=state.value, reason=_format_state_reason(side, state, points, rule), since=region.now()
+            )
+
+
+def _format_state_reason(side: str, state: AlarmState, points: Sequence[Point], rule: Tracking) -> str:
+    count = HIGH_POINTS if side == "High" else LOW_POINTS
+    datapoints = [f"{point:.6g}" for point in points[-count - SPARE_POINTS :] if point is not None][-count:]
+    if state is AlarmState.INSUFFICIENT_DATA:
+        return f"Insufficient Data: {count} datapoints were unknown."
+    threshold = rule.target if side == "High" else rule.low_threshold
+    crossed = f"{'greater' if side == 'High' else 'less'} than the threshold ({threshold})"
+    verb = "were" if state is AlarmState.ALARM else "were not all"
+    return f"Threshold Crossed: {len(datapoints)} datapoints [{', '.join(datapoints)}] {verb} {crossed}."
+
+
+def _build_cloudwatch_alarm(policy: Policy, side: str) -> ScalingAlarm:
+    configuration = policy["TargetTrackingScalingPolicyConfiguration"]
+    rule, (metric, statistic, unit) = parse_tracking_rule(configuration), tracked_metric(configuration)
+    private = policy["_lab"]["alarms"][side]
+    high, name = side == "High", alarm_name(policy, side)
+    dimensions = {"DBClusterIdentifier": parse_cluster_name(policy["ResourceId"]), "Role": "READER"}
+    definition = {
+        "name": name,
+        "namespace": NAMESPACE,
+        "metric_name": metric,
+        "comparison_operator": "GreaterThanThreshold" if high else "LessThanThreshold",
+        "evaluation_periods": HIGH_POINTS if high else LOW_POINTS,
+        "period": PERIOD_SECONDS,
+        "threshold": rule.target if high else rule.low_threshold,
+        "statistic": statistic,
+        "description": f"DO NOT EDIT OR DELETE. For TargetTrackingScaling policy {policy['PolicyARN']}.",
+        "dimensions": [{"Name": key, "Value": value} for key, value in dimensions.items()],
+        "alarm_actions": [policy["PolicyARN"]],
+        "unit": unit,
+    }
+    since = datetime.fromisoformat(private["since"]).astimezone(UTC)
+    return ScalingAlarm(name, definition, private["state"], private["reason"], since)

@@ -1,0 +1,139 @@
+"""Builds the region's authoritative DNS records: the instances that each endpoint currently resolves to."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from dataclasses import replace
+
+from aurora_lab.emulator.controlplane.engines.registry import get_engine
+from aurora_lab.emulator.controlplane.resources.documents import (
+    CLUSTER,
+    INSTANCE,
+    Cluster,
+    Instance,
+    cluster_members,
+    find_custom_endpoints,
+    is_rds_instance,
+)
+from aurora_lab.emulator.controlplane.resources.shapes import DBClusterEndpoint
+from aurora_lab.emulator.controlplane.state.auto_pause import pause_state
+from aurora_lab.emulator.controlplane.state.global_databases import secondary_storage_server
+from aurora_lab.emulator.controlplane.state.identity import Identity
+from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE_STATUSES
+from aurora_lab.emulator.controlplane.store import Store
+from aurora_lab.emulator.endpoints import names
+from aurora_lab.emulator.endpoints.dns import Record, Target
+
+IsServing = Callable[[str], bool]
+"""Takes an instance's resource id, and returns whether its server accepts connections."""
+
+
+def build_dns_records(store: Store, identity: Identity, is_serving: IsServing) -> dict[str, Record]:
+    """Return the records of all endpoints of clusters and RDS instances, by host name."""
+    zone: dict[str, Record] = {}
+    for cluster in store.view(CLUSTER).values():
+        identifier, server_speaks_first = (
+            cluster["DBClusterIdentifier"],
+            get_engine(cluster).server_speaks_first,
+        )
+        instances = cluster_members(store, identifier)
+        custom_endpoints = find_custom_endpoints(store, identifier)
+        for record in _cluster_records(cluster, instances, custom_endpoints, identity, is_serving):
+            zone[record.name] = replace(record, server_speaks_first=True) if server_speaks_first else record
+    for instance in store.view(INSTANCE).values():
+        if is_rds_instance(instance):
+            record = _rds_instance_record(instance, identity)
+            zone[record.name] = record
+    return zone
+
+
+def _rds_instance_record(instance: Instance, identity: Identity) -> Record:
+    """Return an RDS instance's only record. Its standby has none, and takes this one over in a failover (FACTS 4.2)."""
+    name = names.instance_endpoint(instance["DBInstanceIdentifier"], identity.dns_id, identity.region)
+    status, port = instance["DBInstanceStatus"], instance["Endpoint"]["Port"]
+    if status in ("creating", "stopping", "stopped", "starting"):
+        return Record(name, (), f"DB instance {instance['DBInstanceIdentifier']} is {status}", port)
+    return Record(name, (_dns_target(instance),), port=port)
+
+
+def _cluster_records(
+    cluster: Cluster,
+    instances: list[Instance],
+    custom_endpoints: list[DBClusterEndpoint],
+    identity: Identity,
+    is_serving: IsServing,
+) -> Iterable[Record]:
+    identifier = cluster["DBClusterIdentifier"]
+    writer_id = cluster["_lab"]["writer"]
+    writer = [_dns_target(item) for item in instances if item["DBInstanceIdentifier"] == writer_id]
+    readers = [
+        item
+        for item in instances
+        if item["DBInstanceIdentifier"] != writer_id
+        # A paused instance resumes when a client connects (FACTS 5.17).
+        and (is_serving(item["DbiResourceId"]) or pause_state(item) is not None)
+    ]
+    reader_ids = {item["DBInstanceIdentifier"] for item in readers}
+    empty_reason = _explain_empty_endpoint(cluster, instances)
+    dns_suffix, port = (identity.dns_id, identity.region), cluster["Port"]
+    yield Record(names.cluster_endpoint(identifier, *dns_suffix), tuple(writer), empty_reason, port)
+    # Without readers, the reader endpoint resolves to the writer, and writes succeed through it (FACTS 3.11). A
+    # secondary cluster has no writer, so it falls back to all instances.
+    reader_targets = (
+        [_dns_target(item) for item in readers] or writer or [_dns_target(item) for item in instances]
+    )
+    yield Record(names.reader_endpoint(identifier, *dns_suffix), tuple(reader_targets), empty_reason, port)
+    for item in instances:
+        yield Record(
+            names.instance_endpoint(item["DBInstanceIdentifier"], *dns_suffix),
+            (_dns_target(item),),
+            port=port,
+        )
+    for endpoint in custom_endpoints:
+        endpoint_members = [
+            item
+            for item in instances
+            if is_custom_endpoint_member(endpoint, item["DBInstanceIdentifier"])
+            and _matches_endpoint_type(endpoint, item["DBInstanceIdentifier"], writer_id, reader_ids)
+        ]
+        name = names.custom_endpoint(endpoint["DBClusterEndpointIdentifier"], *dns_suffix)
+        custom_empty_reason = (
+            f"no instance of cluster {identifier} is a member of custom endpoint "
+            f"{endpoint['DBClusterEndpointIdentifier']} (type {endpoint['CustomEndpointType']}) now"
+        )
+        yield Record(name, tuple(_dns_target(item) for item in endpoint_members), custom_empty_reason, port)
+
+
+def is_custom_endpoint_member(endpoint: DBClusterEndpoint, instance: str) -> bool:
+    """Return whether a custom endpoint's static list or exclusion list admits an instance (FACTS 3.15)."""
+    if endpoint["StaticMembers"]:
+        return instance in endpoint["StaticMembers"]
+    return instance not in endpoint["ExcludedMembers"]
+
+
+def _matches_endpoint_type(
+    endpoint: DBClusterEndpoint, instance: str, writer: str | None, readers: set[str]
+) -> bool:
+    """Return whether an instance's role fits the endpoint. A READER endpoint drops a promoted member (FACTS 3.15)."""
+    endpoint_type = endpoint["CustomEndpointType"]
+    return (endpoint_type != "WRITER" and instance in readers) or (
+        endpoint_type != "READER" and instance == writer
+    )
+
+
+def _dns_target(instance: Instance) -> Target:
+    return Target(instance["DBInstanceIdentifier"], "127.0.0.1", instance["_lab"]["port"])
+
+
+def _explain_empty_endpoint(cluster: Cluster, instances: list[Instance]) -> str:
+    identifier = cluster["DBClusterIdentifier"]
+    if secondary_storage_server(cluster) is not None and instances:
+        return (
+            f"cluster {identifier} is a secondary one of a global database and has no writer: read through its "
+            "reader endpoint, and write in the primary Region"
+        )
+    if cluster["Status"] in KEY_INACCESSIBLE_STATUSES | {"stopping", "stopped", "starting"}:
+        return f"cluster {identifier} is {cluster['Status']}"
+    if not instances:
+        return f"cluster {identifier} has no instance yet: create one with create-db-instance"
+    return f"cluster {identifier} has no writer now"

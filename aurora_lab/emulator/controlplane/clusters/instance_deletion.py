@@ -1,0 +1,97 @@
+"""Reconcile steps that remove Aurora instances with the status `deleting`.
+
+instances to delete      step
+all of them              remove them at once, whatever else was requested for the cluster
+a reader                 remove it
+the writer, but not all  fail over to a reader first
+"""
+
+from __future__ import annotations
+
+from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, start_instance
+from aurora_lab.emulator.controlplane.clusters.failover import begin_failover, choose_failover_target
+from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, TAGS, Cluster, Instance
+from aurora_lab.emulator.controlplane.state.events import emit_rds_event
+from aurora_lab.emulator.controlplane.state.outages import is_in_failed_zone
+from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE_STATUSES
+
+
+def abort_obsolete_steps(controller: ClusterController, cluster: Cluster) -> None:
+    """Abort background steps that create a reader or a base backup that is about to be deleted."""
+    for item in controller.instances(cluster):
+        if (
+            item["DBInstanceStatus"] == "deleting"
+            and item["DBInstanceIdentifier"] != cluster["_lab"]["writer"]
+        ):
+            controller.cancel_background_step(item["DbiResourceId"], item["DbiResourceId"])
+    needs_backup = cluster["_lab"].get("keep_backup") or cluster["_lab"].get("final_snapshot")
+    if cluster["Status"] == "deleting" and not needs_backup:
+        controller.cancel_background_step("backup", None)
+
+
+def delete_all_instances(controller: ClusterController, cluster: Cluster) -> bool:
+    """If all of a cluster's instances are `deleting`, remove the next one.
+
+    This runs before the cluster's other steps, because those may keep failing.
+    """
+    instances = controller.instances(cluster)
+    if not instances or any(item["DBInstanceStatus"] != "deleting" for item in instances):
+        return False
+    if any(controller.background.is_running(item["DbiResourceId"]) for item in instances):
+        return False
+    # If a failover was not finished, the promoted instance has the volume.
+    promoted = controller.plane.promoted_successor()
+    names = [item["DBInstanceIdentifier"] for item in instances if item["DbiResourceId"].lower() == promoted]
+    if names and names[0] != cluster["_lab"]["writer"]:
+        controller.update_cluster(lambda item: item["_lab"].update({"writer": names[0]}))
+        return True
+    return delete_instance(controller, cluster, instances[0])
+
+
+def delete_instance(controller: ClusterController, cluster: Cluster, instance: Instance) -> bool:
+    """Remove an instance. If it is the writer and readers remain, fail over first."""
+    identifier, resource_id = instance["DBInstanceIdentifier"], instance["DbiResourceId"]
+    others = [item for item in controller.instances(cluster) if item["DBInstanceIdentifier"] != identifier]
+    is_writer = cluster["_lab"]["writer"] == identifier
+    # A cluster without its KMS key can't fail over. The next writer opens the volume as it is.
+    can_fail_over = cluster["Status"] not in KEY_INACCESSIBLE_STATUSES
+    # A writer that is deleted before its creation has finished never opened the volume, so its readers would wait
+    # forever. The next instance opens the volume instead.
+    opened_volume = "booted_at" in instance["_lab"] or controller.plane.is_running(resource_id)
+    if (
+        can_fail_over
+        and opened_volume
+        and is_writer
+        and any(item["DBInstanceStatus"] != "deleting" for item in others)
+    ):
+        target = choose_failover_target(controller, cluster)
+        if cluster["Status"] != "available":
+            return False
+        if target is None:
+            # The readers may be waiting for this writer, because it died or an upgrade was canceled.
+            if controller.plane.is_running(resource_id) or is_in_failed_zone(controller.region, instance):
+                return False
+            start_instance(controller, cluster, instance)
+        else:
+            begin_failover(controller.region, cluster, instance, target, planned=True)
+        return True
+    controller.set_serving(resource_id, False)
+    # Deleting the last instance removes only compute. The data belongs to the cluster (FACTS 1.1).
+    controller.plane.remove(resource_id, keep_volume=is_writer)
+    controller.started_servers.discard(resource_id)
+    store = controller.region.store
+    with store.transaction():
+        store.delete(INSTANCE, identifier)
+        store.delete(TAGS, instance["DBInstanceArn"])
+        if is_writer:
+            # Read again, because an instance may have been added meanwhile.
+            candidates = [item["DBInstanceIdentifier"] for item in controller.instances(cluster)]
+            next_writer = next((name for name in candidates if name != identifier), None)
+            controller.update_cluster(lambda item: item["_lab"].update({"writer": next_writer}))
+    controller.region.publish_changes()
+    emit_rds_event(controller.region, "RDS-EVENT-0003", identifier)
+    emit_rds_event(controller.region, "RDS-EVENT-0385", instance["DBInstanceIdentifier"])
+    updated_cluster = controller.cluster_copy()
+    if updated_cluster is not None:
+        controller.publish_topology(updated_cluster)
+    return True

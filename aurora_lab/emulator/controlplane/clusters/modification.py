@@ -1,0 +1,203 @@
+"""Applies ModifyDBCluster to the documents of a cluster and its instances: settings, port and name."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.clusters.backtrack_window import set_backtrack_window
+from aurora_lab.emulator.controlplane.clusters.documents import (
+    format_security_groups,
+    load_instances,
+    set_serverless_scaling,
+    set_storage_type,
+)
+from aurora_lab.emulator.controlplane.clusters.monitoring import (
+    merge_log_exports,
+    set_enhanced_monitoring,
+    set_performance_insights,
+)
+from aurora_lab.emulator.controlplane.clusters.validation import (
+    aurora_option_group_name,
+    resolve_cluster_parameter_group,
+    validate_network_type,
+)
+from aurora_lab.emulator.controlplane.engines.registry import get_engine
+from aurora_lab.emulator.controlplane.metadata.subnets import get_subnet_group
+from aurora_lab.emulator.controlplane.parameters.effects import parameter_group_values
+from aurora_lab.emulator.controlplane.parameters.groups import (
+    LOWER_CASE_TABLE_NAMES,
+    require_same_table_name_case,
+)
+from aurora_lab.emulator.controlplane.resources.documents import (
+    CLUSTER,
+    CLUSTER_PARAMETER_GROUP,
+    CUSTOM_ENDPOINT,
+    INSTANCE,
+    Cluster,
+    find_custom_endpoints,
+    move_tags,
+)
+from aurora_lab.emulator.controlplane.state import common as rules
+from aurora_lab.emulator.controlplane.state import validation
+from aurora_lab.emulator.controlplane.state.common import parameter_group_family
+from aurora_lab.emulator.controlplane.state.events import emit_rds_event
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier as checked_name
+from aurora_lab.emulator.controlplane.store import pick_fields
+from aurora_lab.emulator.endpoints import names
+
+STORED_ONLY_PARAMS = (
+    "BackupRetentionPeriod",
+    "DeletionProtection",
+    "CopyTagsToSnapshot",
+    "AutoMinorVersionUpgrade",
+    "EngineLifecycleSupport",
+)
+"""Parameters that are stored unchanged, and read when they are needed."""
+INSIGHTS_PARAMS = (
+    "EnablePerformanceInsights",
+    "PerformanceInsightsKMSKeyId",
+    "PerformanceInsightsRetentionPeriod",
+)
+MONITORING_PARAMS = ("MonitoringInterval", "MonitoringRoleArn")
+"""Like `INSIGHTS_PARAMS`, these are copied from the cluster to its instances."""
+
+
+def apply_cluster_settings(region: RegionState, cluster: Cluster, params: dict[str, Any]) -> None:
+    """Update a cluster's document, and the fields that its instances copy from it. Raise AwsError."""
+    version = cluster["EngineVersion"]
+    if (subnet_group_name := params.get("DBSubnetGroupName")) is not None:
+        cluster["DBSubnetGroup"] = str(get_subnet_group(region, subnet_group_name)["DBSubnetGroupName"])
+    validate_network_type(region, cluster["DBSubnetGroup"], params.get("NetworkType"))
+    validation.validate_option_group(params.get("OptionGroupName"), aurora_option_group_name(version))
+    if (group := params.get("DBClusterParameterGroupName")) is not None:
+        group = resolve_cluster_parameter_group(region, group, parameter_group_family(version))
+        if group != cluster["DBClusterParameterGroup"]:
+            new_values = parameter_group_values(region.store, CLUSTER_PARAMETER_GROUP, group, None)
+            require_same_table_name_case(region, cluster, new_values.get(LOWER_CASE_TABLE_NAMES))
+        cluster["DBClusterParameterGroup"] = group
+    get_engine(version).validate_supported_params(params)
+    set_backtrack_window(cluster, params.get("BacktrackWindow"))
+    cluster.update(pick_fields(params, STORED_ONLY_PARAMS))
+    if (iam_enabled := params.get("EnableIAMDatabaseAuthentication")) is not None:
+        cluster["IAMDatabaseAuthenticationEnabled"] = iam_enabled
+    _set_windows(cluster, params)
+    if params.get("VpcSecurityGroupIds") is not None:
+        cluster["VpcSecurityGroups"] = format_security_groups(params["VpcSecurityGroupIds"])
+    if exports := params.get("CloudwatchLogsExportConfiguration"):
+        cluster["EnabledCloudwatchLogsExports"] = merge_log_exports(cluster, exports)
+    if scaling := params.get("ServerlessV2ScalingConfiguration"):
+        _set_capacity_range(cluster, scaling)
+    if (storage_type := params.get("StorageType")) is not None:
+        set_storage_type(region, cluster, storage_type)
+    _set_cluster_monitoring(region, cluster, params)
+    set_performance_insights(region, cluster, params)
+    instance_params = {name: params[name] for name in INSIGHTS_PARAMS if params.get(name) is not None}
+    if any(params.get(name) is not None for name in MONITORING_PARAMS):
+        instance_params |= {name: cluster.get(name) for name in MONITORING_PARAMS}
+    for instance in load_instances(region, cluster) if instance_params else ():
+        set_enhanced_monitoring(instance, instance_params)
+        set_performance_insights(region, instance, instance_params)
+        region.store.put(INSTANCE, instance["DBInstanceIdentifier"], instance)
+
+
+def _set_cluster_monitoring(region: RegionState, cluster: Cluster, params: dict[str, Any]) -> None:
+    """Set Enhanced Monitoring for a cluster.
+
+    Raise InvalidParameterCombination if its instances have different intervals (UG `USER_Monitoring.OS.Enabling`).
+    """
+    intervals = {item["MonitoringInterval"] for item in load_instances(region, cluster)}
+    if params.get("MonitoringInterval") and not cluster.get("MonitoringInterval") and len(intervals) > 1:
+        raise rules.invalid_parameter_combination(
+            "You can't manage Enhanced Monitoring for the DB Cluster while its DB Instances have different "
+            "monitoring intervals: give them the same one first."
+        )
+    set_enhanced_monitoring(cluster, params)
+
+
+def _set_windows(cluster: Cluster, params: dict[str, Any]) -> None:
+    backup, maintenance = params.get("PreferredBackupWindow"), params.get("PreferredMaintenanceWindow")
+    if backup is not None or maintenance is not None:
+        cluster["PreferredBackupWindow"], cluster["PreferredMaintenanceWindow"] = validation.choose_windows(
+            backup or cluster["PreferredBackupWindow"], maintenance or cluster["PreferredMaintenanceWindow"]
+        )
+
+
+def _set_capacity_range(cluster: Cluster, scaling: dict[str, Any]) -> None:
+    merged = {**cluster.get("ServerlessV2ScalingConfiguration", {}), **scaling}
+    if merged.get("MinCapacity") != 0 and "SecondsUntilAutoPause" not in scaling:
+        merged.pop("SecondsUntilAutoPause", None)
+    validation.validate_serverless_scaling(
+        merged.get("MinCapacity"), merged.get("MaxCapacity"), merged.get("SecondsUntilAutoPause")
+    )
+    get_engine(cluster).validate_capacity_range(cluster["EngineVersion"], merged)
+    set_serverless_scaling(cluster, merged)
+
+
+def change_cluster_port(region: RegionState, cluster: Cluster, port: int) -> None:
+    """Change a cluster's port, and restart its instances regardless of ApplyImmediately.
+
+    See UG `Aurora.Modifying.Settings`. Instances that are being created or restarted get the port when they start.
+    """
+    cluster["Port"] = port
+    for instance in load_instances(region, cluster):
+        instance["Endpoint"]["Port"] = port
+        if instance["DBInstanceStatus"] == "available":
+            instance["DBInstanceStatus"] = "rebooting"
+            instance["_lab"]["restart"] = True
+        region.store.put(INSTANCE, instance["DBInstanceIdentifier"], instance)
+
+
+def defer_cluster_rename(region: RegionState, cluster: Cluster, new_identifier: str) -> None:
+    """Store a new identifier for the maintenance window. Raise the same errors as `_validate_new_identifier`."""
+    identifier = _validate_new_identifier(region, cluster, new_identifier)
+    cluster["PendingModifiedValues"].pop("DBClusterIdentifier", None)
+    if identifier != cluster["DBClusterIdentifier"]:
+        cluster["PendingModifiedValues"]["DBClusterIdentifier"] = identifier
+
+
+def _validate_new_identifier(region: RegionState, cluster: Cluster, new_identifier: str) -> str:
+    """Return the normalized identifier. Raise InvalidParameterValue or DBClusterAlreadyExistsFault."""
+    identifier = checked_name(new_identifier, "NewDBClusterIdentifier")
+    if region.store.get(CLUSTER, identifier) and identifier != cluster["DBClusterIdentifier"]:
+        raise aws_error("DBClusterAlreadyExistsFault", "DB Cluster already exists")
+    return identifier
+
+
+def rename_cluster(region: RegionState, cluster: Cluster, new_identifier: str) -> Cluster:
+    """Rename a cluster and its endpoints (FACTS 3.22).
+
+    Call this in a transaction. Raise the same errors as `_validate_new_identifier`.
+    """
+    old_identifier, identifier = (
+        cluster["DBClusterIdentifier"],
+        _validate_new_identifier(region, cluster, new_identifier),
+    )
+    cluster["PendingModifiedValues"].pop("DBClusterIdentifier", None)
+    if identifier == old_identifier:
+        region.store.put(CLUSTER, old_identifier, cluster)
+        return cluster
+    if cluster["HttpEndpointEnabled"]:
+        cluster["_lab"]["renamed"] = True
+    dns_suffix, instances = (region.dns_id, region.name), load_instances(region, cluster)
+    move_tags(region.store, cluster["DBClusterArn"], region.arn("cluster", identifier))
+    cluster.update(
+        {
+            "DBClusterIdentifier": identifier,
+            "DBClusterArn": region.arn("cluster", identifier),
+            "Endpoint": names.cluster_endpoint(identifier, *dns_suffix),
+            "ReaderEndpoint": names.reader_endpoint(identifier, *dns_suffix),
+        }
+    )
+    # Store the new name before deleting the old one, so that the ledger sees one continuous cluster.
+    region.store.put(CLUSTER, identifier, cluster)
+    region.store.delete(CLUSTER, old_identifier)
+    for instance in instances:
+        instance["DBClusterIdentifier"] = identifier
+        region.store.put(INSTANCE, instance["DBInstanceIdentifier"], instance)
+    for endpoint in find_custom_endpoints(region.store, old_identifier):
+        endpoint["DBClusterIdentifier"] = identifier
+        region.store.put(CUSTOM_ENDPOINT, endpoint["DBClusterEndpointIdentifier"], endpoint)
+    emit_rds_event(region, "RDS-EVENT-0172", identifier, old=old_identifier, new=identifier)
+    return cluster

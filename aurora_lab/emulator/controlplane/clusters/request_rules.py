@@ -1,0 +1,287 @@
+"""Request rules for Aurora clusters, instances and endpoints: which parameters are applied, stored or refused.
+
+`validation.py` checks the values. Restrictions of a single engine are in `controlplane/engines/`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
+
+PRODUCT = "Aurora"
+"""The product that `aurora-lab api` lists these rules under."""
+
+NO_OP_VALUES = {
+    "BackupTarget": "region",
+    "ClusterScalabilityType": "standard",
+    "EnableVPCNetworking": True,
+    "MasterUserAuthenticationType": "password",
+}
+"""Parameter values that match what the emulator does anyway, and are therefore ignored."""
+
+NO_MASTER_IAM_AUTH = "the master user has a password here; let other users sign in with tokens: GRANT rds_iam"
+MULTI_AZ_CLUSTERS_ONLY = "it is for Multi-AZ DB clusters, and this is an Aurora cluster"
+NO_SERVERLESS_V1 = "Aurora Serverless v1 is gone; use ServerlessV2ScalingConfiguration"
+NO_KERBEROS = "there is no Active Directory"
+RESERVED_BY_AWS = "AWS has reserved it for future use"
+NO_WRITE_FORWARDING = "readers do not forward writes here; connect to the cluster endpoint"
+NO_LIMITLESS = "there is no Aurora Limitless Database"
+OTHER_ENGINES_ONLY = "it is for other engines than Aurora's"
+RDS_INSTANCES_ONLY = "it is for RDS DB instances, and this one is Aurora's"
+NO_OUTPOSTS = "there are no AWS Outposts"
+LOCAL_ENDPOINTS_ONLY = "all endpoints resolve to this machine"
+NO_DATA_GROUPS = "there are no data groups"
+
+REFUSED_FOR_CLUSTERS = {
+    "AllocatedStorage": MULTI_AZ_CLUSTERS_ONLY,
+    "CACertificateIdentifier": f"{MULTI_AZ_CLUSTERS_ONLY}; set it on the DB instances",
+    "DBClusterInstanceClass": f"{MULTI_AZ_CLUSTERS_ONLY}; set the class on the DB instances",
+    "Domain": NO_KERBEROS,
+    "DomainIAMRoleName": NO_KERBEROS,
+    "EnableGlobalWriteForwarding": NO_WRITE_FORWARDING,
+    "EnableInternetAccessGateway": LOCAL_ENDPOINTS_ONLY,
+    "EnableLimitlessDatabase": NO_LIMITLESS,
+    "EnableLocalWriteForwarding": NO_WRITE_FORWARDING,
+    "EnableVPCNetworking": LOCAL_ENDPOINTS_ONLY,
+    "Iops": MULTI_AZ_CLUSTERS_ONLY,
+    "MasterUserAuthenticationType": NO_MASTER_IAM_AUTH,
+    "ScalingConfiguration": NO_SERVERLESS_V1,
+}
+
+CREATE_CLUSTER = RequestRules(
+    "CreateDBCluster",
+    applied="""AvailabilityZones BacktrackWindow BackupRetentionPeriod CopyTagsToSnapshot DatabaseName DBClusterIdentifier
+        DBClusterParameterGroupName DeletionProtection EnableHttpEndpoint EnableIAMDatabaseAuthentication
+        Engine EngineMode EngineVersion
+        GlobalClusterIdentifier KmsKeyId ManageMasterUserPassword MasterUsername MasterUserPassword
+        MasterUserSecretKmsKeyId NetworkType OptionGroupName Port PreferredBackupWindow
+        PreferredMaintenanceWindow ServerlessV2ScalingConfiguration StorageEncrypted StorageType
+        EnableCloudwatchLogsExports EnablePerformanceInsights VpcSecurityGroupIds""",
+    recorded="""AssociatedRoles AutoMinorVersionUpgrade DatabaseInsightsMode DBSubnetGroupName
+        EngineLifecycleSupport MonitoringInterval
+        MonitoringRoleArn PerformanceInsightsKMSKeyId PerformanceInsightsRetentionPeriod Tags TagSpecifications""",
+    refused={
+        **REFUSED_FOR_CLUSTERS,
+        "CharacterSetName": "the first database is in UTF8; CREATE DATABASE takes other encodings",
+        "ClusterScalabilityType": NO_LIMITLESS,
+        "DBSystemId": RESERVED_BY_AWS,
+        "PreSignedUrl": "a secondary cluster needs none; give GlobalClusterIdentifier",
+        "PubliclyAccessible": f"{MULTI_AZ_CLUSTERS_ONLY}; set it on the DB instances",
+        "RdsCustomClusterConfiguration": RESERVED_BY_AWS,
+        "ReplicationSourceIdentifier": "for a copy in another Region, give GlobalClusterIdentifier",
+        "SourceRegion": "a secondary cluster needs none; give GlobalClusterIdentifier",
+        "WithExpressConfiguration": "make the cluster, and then its instance",
+    },
+)
+MODIFY_CLUSTER = RequestRules(
+    "ModifyDBCluster",
+    applied="""AllowMajorVersionUpgrade ApplyImmediately BacktrackWindow BackupRetentionPeriod CopyTagsToSnapshot
+        DBClusterIdentifier
+        DBClusterParameterGroupName DeletionProtection EnableIAMDatabaseAuthentication EngineMode EngineVersion
+        ManageMasterUserPassword
+        MasterUserPassword MasterUserSecretKmsKeyId NetworkType RotateMasterUserPassword
+        NewDBClusterIdentifier OptionGroupName Port PreferredBackupWindow PreferredMaintenanceWindow
+        ServerlessV2ScalingConfiguration StorageType
+        CloudwatchLogsExportConfiguration DBInstanceParameterGroupName EnablePerformanceInsights
+        VpcSecurityGroupIds""",
+    # Aurora supports Enhanced Monitoring too (UG `USER_Monitoring.OS.Enabling`), although the API reference says
+    # otherwise.
+    recorded="""AutoMinorVersionUpgrade DatabaseInsightsMode DBSubnetGroupName
+        EngineLifecycleSupport MonitoringInterval MonitoringRoleArn PerformanceInsightsKMSKeyId
+        PerformanceInsightsRetentionPeriod""",
+    refused={
+        **REFUSED_FOR_CLUSTERS,
+        "AllowEngineModeChange": NO_SERVERLESS_V1,
+        "AwsBackupRecoveryPointArn": "there is no AWS Backup",
+        "DBClusterGroupUpgradeWave": "there are no DB cluster groups",
+        "EnableHttpEndpoint": "Aurora Serverless v1 had it; use `aws rds enable-http-endpoint`",
+    },
+)
+DELETE_CLUSTER = RequestRules(
+    "DeleteDBCluster",
+    applied="""DBClusterIdentifier SkipFinalSnapshot FinalDBSnapshotIdentifier DeleteAutomatedBackups
+        DeleteDBInstances""",
+)
+START_CLUSTER = RequestRules("StartDBCluster", applied="DBClusterIdentifier")
+STOP_CLUSTER = RequestRules("StopDBCluster", applied="DBClusterIdentifier")
+FAILOVER_CLUSTER = RequestRules("FailoverDBCluster", applied="DBClusterIdentifier TargetDBInstanceIdentifier")
+# No other account shares clusters with this one, so IncludeShared adds none.
+DESCRIBE_CLUSTERS = RequestRules(
+    "DescribeDBClusters", applied="DBClusterIdentifier Filters IncludeShared Marker MaxRecords"
+)
+
+CLUSTER_LEVEL_PARAMS = {
+    "AllocatedStorage": "allocated storage",
+    "BackupRetentionPeriod": "backup retention",
+    "DatabaseInsightsMode": "the Database Insights mode",
+    "DeletionProtection": "deletion protection",
+    "EnableIAMDatabaseAuthentication": "IAM database authentication",
+    "EngineLifecycleSupport": "the engine lifecycle support",
+    "Iops": "iops",
+    "ManageMasterUserPassword": "master user password",
+    "MasterUserPassword": "master user password",
+    "MasterUserSecretKmsKeyId": "master user password",
+    "MaxAllocatedStorage": "allocated storage",
+    "PreferredBackupWindow": "backup window",
+    "StorageThroughput": "storage throughput",
+    "VpcSecurityGroupIds": "vpc security group",
+}
+"""Parameters that only the cluster can set for an Aurora instance, with their names in AWS's error messages."""
+CLUSTER_LEVEL_CREATE_PARAMS = CLUSTER_LEVEL_PARAMS | {
+    "CharacterSetName": "character set",
+    "DBName": "database name",
+    "EnableCloudwatchLogsExports": "CloudWatch Logs exports",
+    "KmsKeyId": "KMS key",
+    "MasterUsername": "master user name",
+    "Port": "port",
+}
+"""The cluster-level parameters that CreateDBInstance refuses."""
+CLUSTER_LEVEL_MODIFY_PARAMS = CLUSTER_LEVEL_PARAMS | {
+    "CloudwatchLogsExportConfiguration": "CloudWatch Logs exports",
+    "DBPortNumber": "port",
+    "DBSubnetGroupName": "subnet group",
+    "EngineVersion": "the DB engine version",
+    "RotateMasterUserPassword": "master user password",
+}
+"""The cluster-level parameters that ModifyDBInstance refuses."""
+BELONGS_TO_CLUSTER = "it belongs to the DB cluster"
+
+REFUSED_FOR_INSTANCES = {
+    "AdditionalStorageVolumes": OTHER_ENGINES_ONLY,
+    "DBCapacityReservationIdentifier": "there are no capacity reservations",
+    "DBSecurityGroups": "they were for EC2-Classic; VPC security groups belong to the DB cluster",
+    "DedicatedLogVolume": RDS_INSTANCES_ONLY,
+    "Domain": NO_KERBEROS,
+    "DomainAuthSecretArn": NO_KERBEROS,
+    "DomainDnsIps": NO_KERBEROS,
+    "DomainFqdn": NO_KERBEROS,
+    "DomainIAMRoleName": NO_KERBEROS,
+    "DomainOu": NO_KERBEROS,
+    "EnableCustomerOwnedIp": NO_OUTPOSTS,
+    "MasterUserAuthenticationType": NO_MASTER_IAM_AUTH,
+    "MultiAZ": "an Aurora cluster has readers in other zones instead",
+    "MultiTenant": OTHER_ENGINES_ONLY,
+    "ProcessorFeatures": RDS_INSTANCES_ONLY,
+    "TagSpecifications": "the automated backup is the DB cluster's; tag it there",
+    "TdeCredentialArn": OTHER_ENGINES_ONLY,
+    "TdeCredentialPassword": OTHER_ENGINES_ONLY,
+}
+
+CREATE_INSTANCE = RequestRules(
+    "CreateDBInstance",
+    applied="""EnablePerformanceInsights
+        AvailabilityZone DBClusterIdentifier DBInstanceClass DBInstanceIdentifier DBParameterGroupName
+        DBSubnetGroupName Engine EngineVersion LicenseModel NetworkType OptionGroupName PreferredMaintenanceWindow
+        PromotionTier StorageEncrypted
+        StorageType""",
+    recorded="""AutoMinorVersionUpgrade CACertificateIdentifier CopyTagsToSnapshot
+        MonitoringInterval MonitoringRoleArn PerformanceInsightsKMSKeyId PerformanceInsightsRetentionPeriod
+        PubliclyAccessible Tags""",
+    refused={
+        **dict.fromkeys(CLUSTER_LEVEL_CREATE_PARAMS, BELONGS_TO_CLUSTER),
+        **REFUSED_FOR_INSTANCES,
+        "BackupTarget": NO_OUTPOSTS,
+        "CustomIamInstanceProfile": "it is for RDS Custom",
+        "DBSystemId": OTHER_ENGINES_ONLY,
+        "NcharCharacterSetName": OTHER_ENGINES_ONLY,
+        "Timezone": OTHER_ENGINES_ONLY,
+    },
+)
+MODIFY_INSTANCE = RequestRules(
+    "ModifyDBInstance",
+    applied="""EnablePerformanceInsights
+        ApplyImmediately CertificateRotationRestart DBInstanceClass DBInstanceIdentifier DBParameterGroupName
+        LicenseModel NetworkType NewDBInstanceIdentifier OptionGroupName PreferredMaintenanceWindow PromotionTier
+        StorageType""",
+    recorded="""AutoMinorVersionUpgrade CACertificateIdentifier CopyTagsToSnapshot
+        MonitoringInterval MonitoringRoleArn PerformanceInsightsKMSKeyId PerformanceInsightsRetentionPeriod
+        PubliclyAccessible""",
+    refused={
+        **dict.fromkeys(CLUSTER_LEVEL_MODIFY_PARAMS, BELONGS_TO_CLUSTER),
+        **REFUSED_FOR_INSTANCES,
+        "AllowMajorVersionUpgrade": BELONGS_TO_CLUSTER,
+        "AutomationMode": "it is for RDS Custom",
+        "AwsBackupRecoveryPointArn": "there is no AWS Backup",
+        "DisableDomain": NO_KERBEROS,
+        "Engine": OTHER_ENGINES_ONLY,
+        "ReplicaMode": OTHER_ENGINES_ONLY,
+        "ResumeFullAutomationModeMinutes": "it is for RDS Custom",
+        "UseDefaultProcessorFeatures": RDS_INSTANCES_ONLY,
+    },
+)
+# An Aurora instance has no snapshots or backups of its own, so there are none to keep or remove.
+DELETE_INSTANCE = RequestRules(
+    "DeleteDBInstance",
+    applied="DBInstanceIdentifier SkipFinalSnapshot FinalDBSnapshotIdentifier DeleteAutomatedBackups",
+)
+DESCRIBE_INSTANCES = RequestRules(
+    "DescribeDBInstances", applied="DBInstanceIdentifier Filters Marker MaxRecords"
+)
+REBOOT_INSTANCE = RequestRules("RebootDBInstance", applied="DBInstanceIdentifier ForceFailover")
+
+CREATE_ENDPOINT = RequestRules(
+    "CreateDBClusterEndpoint",
+    applied="DBClusterIdentifier DBClusterEndpointIdentifier EndpointType StaticMembers ExcludedMembers",
+    recorded="Tags",
+)
+MODIFY_ENDPOINT = RequestRules(
+    "ModifyDBClusterEndpoint",
+    applied="DBClusterEndpointIdentifier EndpointType StaticMembers ExcludedMembers",
+)
+DELETE_ENDPOINT = RequestRules("DeleteDBClusterEndpoint", applied="DBClusterEndpointIdentifier")
+
+
+_RESTORE_APPLIED = """
+    BacktrackWindow BackupRetentionPeriod CopyTagsToSnapshot DBClusterIdentifier DBClusterParameterGroupName
+    DeletionProtection
+    EnableIAMDatabaseAuthentication EngineMode KmsKeyId NetworkType OptionGroupName Port PreferredBackupWindow
+    ServerlessV2ScalingConfiguration StorageType
+"""
+_RESTORE_RECORDED = """
+    AssociatedRoles DBSubnetGroupName EnableCloudwatchLogsExports EnablePerformanceInsights EngineLifecycleSupport
+    MonitoringInterval MonitoringRoleArn PerformanceInsightsKMSKeyId PerformanceInsightsRetentionPeriod
+    Tags TagSpecifications VpcSecurityGroupIds
+"""
+_RESTORE_REFUSED = {
+    # These are refused for the same reasons as in CreateDBCluster.
+    **{
+        name: CREATE_CLUSTER.refused[name]
+        for name in (
+            "DBClusterInstanceClass",
+            "Domain",
+            "DomainIAMRoleName",
+            "EnableInternetAccessGateway",
+            "EnableVPCNetworking",
+            "Iops",
+            "PubliclyAccessible",
+            "ScalingConfiguration",
+        )
+    },
+    "DataGroupRestoreConfigurations": NO_DATA_GROUPS,
+    "RdsCustomClusterConfiguration": RESERVED_BY_AWS,
+}
+
+RESTORE_FROM_SNAPSHOT = RequestRules(
+    "RestoreDBClusterFromSnapshot",
+    applied=f"{_RESTORE_APPLIED} SnapshotIdentifier Engine EngineVersion DatabaseName",
+    recorded=f"{_RESTORE_RECORDED} AvailabilityZones",
+    refused=_RESTORE_REFUSED,
+)
+RESTORE_TO_POINT_IN_TIME = RequestRules(
+    "RestoreDBClusterToPointInTime",
+    applied=f"""{_RESTORE_APPLIED} RestoreType SourceDBClusterIdentifier SourceDbClusterResourceId RestoreToTime
+        UseLatestRestorableTime""",
+    recorded=_RESTORE_RECORDED,
+    refused=_RESTORE_REFUSED,
+)
+
+
+def without_no_op_values(params: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the parameters that `RequestRules.check` has to see: all except those that match `NO_OP_VALUES`."""
+    return {
+        name: value
+        for name, value in params.items()
+        if name not in NO_OP_VALUES or value != NO_OP_VALUES[name]
+    }

@@ -1,0 +1,162 @@
+"""The controller for snapshots of Aurora clusters.
+
+Manual snapshots work as described in `controlplane/snapshots.py`. Automated snapshots have these steps:
+
+    condition                    step                                                      → next status
+    a snapshot is due            start it (`backups.py` has the schedule)                  → creating
+    the backup has its data      allow restores and copies                                 → available
+    its retention period ended   remove it; the same for the backup of a deleted cluster
+"""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime
+from pathlib import Path
+
+from aurora_lab.emulator.controlplane.clusters.backups import (
+    delete_backup_documents,
+    is_automated_snapshot_due,
+    retention_start_time,
+)
+from aurora_lab.emulator.controlplane.clusters.controller import get_cluster_controller
+from aurora_lab.emulator.controlplane.clusters.snapshot_documents import build_snapshot_document
+from aurora_lab.emulator.controlplane.engines.registry import ENGINES, get_engine
+from aurora_lab.emulator.controlplane.resources.documents import (
+    CLUSTER,
+    CLUSTER_SNAPSHOT,
+    RETAINED_BACKUP,
+    Cluster,
+    ClusterSnapshot,
+    RetainedBackup,
+    find_cluster,
+)
+from aurora_lab.emulator.controlplane.snapshot_controller import BaseSnapshotController
+from aurora_lab.emulator.controlplane.snapshots import CLUSTER_SNAPSHOT_KIND
+from aurora_lab.emulator.controlplane.state.arns import parse_arn
+from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
+from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL
+from aurora_lab.emulator.controlplane.state.events import emit_rds_event
+from aurora_lab.emulator.controlplane.state.outages import is_region_down
+from aurora_lab.emulator.dataplane.images import BackupError, copy_image
+from aurora_lab.emulator.dataplane.types import ClusterError
+from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
+
+
+class ClusterSnapshotController(BaseSnapshotController[ClusterSnapshot]):
+    """Creates and copies the images of cluster snapshots, and expires automated snapshots and retained backups."""
+
+    action_classes = ("aurora_lab.emulator.controlplane.clusters.snapshots:SnapshotActions",)
+    kind = CLUSTER_SNAPSHOT_KIND
+    images_folder = "snapshots"
+
+    def retained_archive(self, resource_id: str) -> BackupArchive:
+        """Return the backup archive of a deleted cluster."""
+        folder = self.region.home.bucket / "backups" / resource_id.lower()
+        retained = self.region.store.get(RETAINED_BACKUP, resource_id)
+        engine = ENGINES[AURORA_POSTGRESQL] if retained is None else get_engine(retained)
+        return engine.open_archive(self.region.runtime, folder)
+
+    def run(self) -> None:
+        """Remove orphaned folders, then run the reconcile loop."""
+        clusters = {item["DbClusterResourceId"].lower() for item in self.region.store.all(CLUSTER)}
+        retained = {item["DbClusterResourceId"].lower() for item in self.region.store.all(RETAINED_BACKUP)}
+        self.remove_stale_folders({"backups": clusters | retained, "restores": clusters})
+        super().run()
+
+    def reconcile(self) -> float:
+        """Continue all unfinished snapshots, and create or expire automated ones."""
+        failed, in_use = self.advance_snapshots(), False
+        for cluster in self.region.store.view(CLUSTER).values():
+            if cluster["Status"] == "available" and cluster["_lab"]["writer"] is not None:
+                self._reconcile_automated(cluster)
+                in_use |= not get_cluster_controller(self.region, cluster).idle_detector.is_idle()
+            in_use |= cluster["Status"] == "creating"
+        for retained in self.region.store.all(RETAINED_BACKUP):
+            self._expire_retained_backup(retained)
+        return self.next_poll_seconds(busy=failed or in_use)
+
+    def wake_owner(self, snapshot: ClusterSnapshot) -> None:
+        """Wake the cluster's controller, since the cluster's deletion may be waiting for this snapshot."""
+        cluster = find_cluster(self.region.store, snapshot["DbClusterResourceId"])
+        if cluster is not None:
+            self.region.wake_cluster(cluster["DBClusterIdentifier"])
+
+    def create_image(self, snapshot: ClusterSnapshot) -> None:
+        """Create or copy a snapshot's image."""
+        if snapshot["Status"] == "copying":
+            self._finish_copy(snapshot)
+            return
+        cluster = find_cluster(self.region.store, snapshot["DbClusterResourceId"])
+        if cluster is None:
+            raise BackupError("Its cluster is gone.")
+        plane, name = self.region.cluster_data_plane(cluster), snapshot["DBClusterSnapshotIdentifier"]
+        if snapshot["SnapshotType"] == "automated":
+            if cluster["Status"] == "stopped":  # A stopped cluster's controller doesn't update the backup.
+                plane.backup.archive_commits(None)
+            if plane.backup.archive.manifest().latest >= snapshot["_lab"]["at"]:
+                self.set_final_status(snapshot)
+                emit_rds_event(self.region, "RDS-EVENT-0169", name)
+            return
+        self.region.runtime.make_folder(self.image_folder(snapshot).parent)
+        plane.export_image(self.image_folder(snapshot))
+        self.set_final_status(snapshot)
+        emit_rds_event(self.region, "RDS-EVENT-0075", name)
+        self.region.wake_cluster(cluster["DBClusterIdentifier"])
+
+    def _finish_copy(self, snapshot: ClusterSnapshot) -> None:
+        target, source_arn = self.image_folder(snapshot), parse_arn(snapshot["SourceDBClusterSnapshotArn"])
+        source_region = self.region.regions.get(source_arn.region) if source_arn is not None else None
+        if source_arn is None or source_region is None or is_region_down(source_region):
+            # When the lab starts, its first Region opens before the others.
+            raise ClusterError("The Region of the snapshot that it is a copy of does not answer.")
+        source = source_region.store.get(CLUSTER_SNAPSHOT, source_arn.name)
+        if source is not None:
+            source_region.component(ClusterSnapshotController).export_image(source, target)
+        elif not target.exists():
+            raise BackupError("The snapshot that it is a copy of is gone.")
+        self.set_final_status(snapshot)
+
+    def export_image(self, snapshot: ClusterSnapshot, target: Path) -> None:
+        """Write the image of a snapshot in this Region to `target`. Raise BackupError, ClusterError or OSError."""
+        runtime, snapshot_time = self.region.runtime, snapshot["_lab"].get("at")
+        runtime.make_folder(target.parent)
+        if snapshot["SnapshotType"] != "automated":
+            copy_image(runtime, self.image_folder(snapshot), target)
+        elif (cluster := find_cluster(self.region.store, snapshot["DbClusterResourceId"])) is not None:
+            self.region.cluster_data_plane(cluster).export_image(target, snapshot_time)
+        else:
+            self.retained_archive(snapshot["DbClusterResourceId"]).export_image(target, snapshot_time)
+
+    def _reconcile_automated(self, cluster: Cluster) -> None:
+        region, resource_id = self.region, cluster["DbClusterResourceId"]
+        window = region.cluster_data_plane(cluster).backup.archive.restore_window()
+        snapshot_times = [item["_lab"]["at"] for item in self.list_automated(resource_id)]
+        self.delete_automated(
+            resource_id, max(window[0] if window else 0.0, retention_start_time(region, cluster))
+        )
+        created_at, backup_window = cluster["ClusterCreateTime"], cluster["PreferredBackupWindow"]
+        if is_automated_snapshot_due(region, created_at, backup_window, snapshot_times):
+            self._start_automated_snapshot(cluster, datetime.now(UTC))
+
+    def _start_automated_snapshot(self, cluster: Cluster, now: datetime) -> None:
+        region = self.region
+        identifier = f"rds:{cluster['DBClusterIdentifier']}-{now:%Y-%m-%d-%H-%M}"
+        if region.store.get(CLUSTER_SNAPSHOT, identifier) is not None:
+            return  # On a very fast clock, a day passes within a minute.
+        snapshot = build_snapshot_document(region, identifier, cluster, "automated")
+        # The name contains the minute, so use the same timestamp for both.
+        snapshot["SnapshotCreateTime"] = iso_timestamp(now)
+        snapshot["_lab"]["at"] = now.timestamp()
+        region.store.put(CLUSTER_SNAPSHOT, identifier, snapshot)
+        emit_rds_event(region, "RDS-EVENT-0168", identifier)
+        self.wake()
+
+    def _expire_retained_backup(self, retained: RetainedBackup) -> None:
+        resource_id = retained["DbClusterResourceId"]
+        latest = datetime.fromisoformat(retained["RestoreWindow"]["LatestTime"]).timestamp()
+        restores = [item["_lab"].get("restore") or {} for item in self.region.store.all(CLUSTER)]
+        in_use = any(restore.get("resource") == resource_id for restore in restores)
+        if latest < retention_start_time(self.region, retained) and not in_use:
+            with self.region.store.transaction():
+                delete_backup_documents(self.region, resource_id)
+            self.retained_archive(resource_id).delete()

@@ -1,0 +1,79 @@
+"""Builds the documents of new DB cluster snapshots and their copies."""
+
+from __future__ import annotations
+
+from aurora_lab.emulator.controlplane.engines.registry import get_engine
+from aurora_lab.emulator.controlplane.metadata.subnets import resource_vpc_id
+from aurora_lab.emulator.controlplane.resources.documents import Cluster, ClusterSnapshot
+from aurora_lab.emulator.controlplane.state.identity import random_id
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import pick_fields
+
+SNAPSHOT_CLUSTER_FIELDS = (
+    "AvailabilityZones",
+    "BackupRetentionPeriod",
+    "ClusterCreateTime",
+    "DBClusterIdentifier",
+    "DbClusterResourceId",
+    "Engine",
+    "EngineMode",
+    "EngineVersion",
+    "IAMDatabaseAuthenticationEnabled",
+    "KmsKeyId",
+    "MasterUsername",
+    "Port",
+    "PreferredBackupWindow",
+    "StorageEncrypted",
+    "StorageEncryptionType",
+    "StorageType",
+)
+"""Fields that a snapshot copies from its cluster."""
+
+
+def build_snapshot_document(
+    region: RegionState, identifier: str, cluster: Cluster, snapshot_type: str
+) -> ClusterSnapshot:
+    """Build the document of a `manual` or `automated` cluster snapshot, with the status `creating`."""
+    document: ClusterSnapshot = pick_fields(cluster, SNAPSHOT_CLUSTER_FIELDS)
+    document.update(
+        {
+            "AllocatedStorage": cluster["AllocatedStorage"],
+            "DBClusterSnapshotIdentifier": identifier,
+            "DBClusterSnapshotArn": region.arn("cluster-snapshot", identifier),
+            "LicenseModel": get_engine(cluster).license,
+            "PercentProgress": 0,
+            "SnapshotCreateTime": region.now(),
+            "SnapshotType": snapshot_type,
+            "Status": "creating",
+            "VpcId": resource_vpc_id(region, cluster),
+            "_lab": {
+                # A volume that was never opened contains neither the password nor the database.
+                "master_password": cluster["_lab"]["master_password"],
+                "database": cluster.get("DatabaseName"),
+                "shared_with": [],
+            },
+        }
+    )
+    return document
+
+
+def build_snapshot_copy_document(
+    region: RegionState, identifier: str, source: ClusterSnapshot
+) -> ClusterSnapshot:
+    """Build the document of a manual copy, with the status `copying`. The source may be in another Region."""
+    return {
+        **source,
+        "AvailabilityZones": [f"{region.name}{zone[-1]}" for zone in source["AvailabilityZones"]],
+        "DBClusterSnapshotIdentifier": identifier,
+        "DBClusterSnapshotArn": region.arn("cluster-snapshot", identifier),
+        "SourceDBClusterSnapshotArn": source["DBClusterSnapshotArn"],
+        "SnapshotType": "manual",
+        "Status": "copying",
+        "PercentProgress": 0,
+        "_lab": {**source["_lab"], "folder": new_snapshot_folder_name(), "shared_with": []},
+    }
+
+
+def new_snapshot_folder_name() -> str:
+    """Return a random folder name for a snapshot's image."""
+    return f"snapshot-{random_id(26)}".lower()

@@ -1,0 +1,137 @@
+"""Reconcile steps that stop a cluster, on request or when it loses its KMS key (FACTS 4.18, 11.17).
+
+    cluster status           step or trigger                                     → next status
+    stopping                 stop the servers, readers first                     → stopped, or …-recoverable
+    stopped                  7 lab days have passed                              → starting
+    available, stopped       the key is disabled or scheduled for deletion       → stopping, …-recoverable
+    …-recoverable            7 lab days have passed                              → inaccessible-encryption-credentials
+
+A cluster in `inaccessible-encryption-credentials-recoverable` must be started by the user once its key is enabled. It
+keeps that status while KMS doesn't know the key, for example after a restart of the region.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from datetime import UTC, datetime, timedelta
+from functools import partial
+from typing import Any, ClassVar
+
+from aurora_lab.emulator.controlplane.clusters.controller import ClusterController
+from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
+from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, Cluster, Instance
+from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
+from aurora_lab.emulator.controlplane.state.component import Component
+from aurora_lab.emulator.controlplane.state.events import emit_rds_event
+from aurora_lab.emulator.controlplane.state.kms_keys import find_kms_key, has_inaccessible_key
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE, KEY_INACCESSIBLE_RECOVERABLE
+
+MAX_STOPPED_TIME = timedelta(days=7)
+"""Lab time after which a stopped cluster starts automatically (FACTS 4.18)."""
+MAX_RECOVERABLE_TIME = timedelta(days=7)
+"""Lab time for which a cluster that has lost its KMS key can be recovered (FACTS 11.17)."""
+
+
+def stop_cluster(controller: ClusterController, cluster: Cluster) -> bool:
+    """Stop all of a cluster's servers, and keep its volume."""
+    controller.background.wait_for_all()
+    key_lost = "recoverable_until" in cluster["_lab"]
+    status = KEY_INACCESSIBLE_RECOVERABLE if key_lost else "stopped"
+    for instance in controller.instances_in_stop_order(cluster):
+        controller.set_serving(instance["DbiResourceId"], False)
+        controller.plane.stop(instance["DbiResourceId"])
+        controller.started_servers.discard(instance["DbiResourceId"])
+        controller.region.update_document(
+            INSTANCE, instance["DBInstanceIdentifier"], partial(_mark_stopped, status=status)
+        )
+    controller.plane.nodes.stop()
+    restart_fields = (
+        {} if key_lost else {"AutomaticRestartTime": _timestamp_after(controller, MAX_STOPPED_TIME)}
+    )
+    with controller.region.store.transaction():
+        controller.update_cluster(lambda item: complete_transition(item, status, **restart_fields))
+        if not key_lost:
+            emit_rds_event(controller.region, "RDS-EVENT-0150", cluster["DBClusterIdentifier"])
+    return True
+
+
+def apply_automatic_transition(controller: ClusterController, cluster: Cluster) -> bool:
+    """Change the status if the KMS key is lost or a 7-day limit has expired. Return False if neither applies."""
+    status, now = cluster["Status"], controller.region.now()
+    if status in ("available", "stopped") and has_inaccessible_key(controller.region, cluster):
+        message = (
+            "The cluster has lost its KMS key. Enable the key and start the cluster within 7 days: "
+            f"{cluster['KmsKeyId']}."
+        )
+        return _set_status(
+            controller,
+            cluster,
+            "stopping",
+            message,
+            recoverable_until=_timestamp_after(controller, MAX_RECOVERABLE_TIME),
+        )
+    if status == "stopped" and cluster["AutomaticRestartTime"] <= now:
+        emit_rds_event(controller.region, "RDS-EVENT-0153", cluster["DBClusterIdentifier"])
+        return _set_status(controller, cluster, "starting")
+    if status == KEY_INACCESSIBLE_RECOVERABLE and cluster["_lab"]["recoverable_until"] <= now:
+        if find_kms_key(controller.region, cluster["KmsKeyId"]) is None:
+            return False
+        message = "The cluster was without its KMS key for 7 days: it can only be restored from a backup."
+        return _set_status(controller, cluster, KEY_INACCESSIBLE, message)
+    return False
+
+
+def _set_status(
+    controller: ClusterController,
+    cluster: Cluster,
+    status: str,
+    failure_message: str = "",
+    **private_fields: str,
+) -> bool:
+    """Set the status of a cluster and its instances, unless the cluster's status has changed meanwhile."""
+
+    def set_status(item: Cluster) -> None:
+        complete_transition(item, status, _lab={**item["_lab"], **private_fields})
+        item.pop("AutomaticRestartTime", None)
+
+    with controller.region.store.transaction():
+        current = controller.cluster_copy()
+        if current is None or current["Status"] != cluster["Status"]:
+            return True
+        for instance in controller.instances(current):
+            controller.region.update_document(
+                INSTANCE, instance["DBInstanceIdentifier"], partial(complete_transition, status=status)
+            )
+        controller.update_cluster(set_status)
+        if failure_message:
+            controller.emit_event(failure_message, "failure")
+    return True
+
+
+def _mark_stopped(item: Instance, status: str) -> None:
+    complete_transition(item, status)
+    item["_lab"].pop("pause", None)
+
+
+def _timestamp_after(controller: ClusterController, duration: timedelta) -> str:
+    """Return the real time at which `duration` will have passed on the lab clock."""
+    return iso_timestamp(
+        datetime.now(UTC)
+        + timedelta(seconds=controller.region.clock.to_real_seconds(duration.total_seconds()))
+    )
+
+
+class KmsKeyHook(Component):
+    """Wakes the controllers of encrypted clusters after each KMS call, since they don't poll their keys."""
+
+    after_moto_hooks: ClassVar[Mapping[str, str]] = {
+        "kms": "aurora_lab.emulator.controlplane.clusters.stopping:wake_encrypted_clusters"
+    }
+
+
+def wake_encrypted_clusters(region: RegionState, _kms: Any) -> None:
+    """Wake the controller of each encrypted cluster, so that it checks its KMS key."""
+    for name, cluster in region.store.view(CLUSTER).items():
+        if cluster.get("KmsKeyId"):
+            region.wake_cluster(name)

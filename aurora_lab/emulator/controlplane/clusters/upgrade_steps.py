@@ -1,0 +1,392 @@
+"""Reconcile steps that upgrade a cluster's engine version.
+
+    case                        step
+    minor version               stop the writer, and start it with the new binaries
+    major version               run the precheck, take a snapshot, stop the writer, and convert the volume
+    after either                start the writer, then restart each reader
+    the upgrade isn't possible  restart the writer on the old version, and emit an event with the reason
+    the writer is deleted       the same, unless the new volume already exists
+
+Until it is restarted, each PostgreSQL reader keeps serving the data that the writer had when it stopped.
+"""
+
+from __future__ import annotations
+
+import logging
+from datetime import UTC, datetime
+from functools import partial
+from pathlib import Path
+from pkgutil import resolve_name
+
+from aurora_lab.emulator.controlplane.api.errors import AwsError
+from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, start_instance
+from aurora_lab.emulator.controlplane.clusters.snapshots import start_cluster_snapshot, store_manual_snapshot
+from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
+from aurora_lab.emulator.controlplane.controllers.failures import describe_failure
+from aurora_lab.emulator.controlplane.engines.registry import get_engine
+from aurora_lab.emulator.controlplane.parameters.actions import effective_parameters
+from aurora_lab.emulator.controlplane.resources.documents import (
+    CLUSTER_SNAPSHOT,
+    INSTANCE,
+    Cluster,
+    Instance,
+    InstancePrivate,
+)
+from aurora_lab.emulator.controlplane.resources.shapes import DBParameterGroupStatus
+from aurora_lab.emulator.controlplane.state.common import major_version
+from aurora_lab.emulator.controlplane.state.events import emit_rds_event
+from aurora_lab.emulator.controlplane.state.outages import is_in_failed_zone
+from aurora_lab.emulator.controlplane.store import Document
+from aurora_lab.emulator.dataplane import upgrade_checks, upgrading
+from aurora_lab.emulator.dataplane.layout import volume_major_version
+from aurora_lab.emulator.dataplane.postgresql_plane import as_postgresql_plane
+from aurora_lab.emulator.dataplane.types import ClusterError
+from aurora_lab.emulator.dataplane.upgrade_checks import (
+    check_disk_space,
+    find_icu_usage,
+    find_upgrade_blockers,
+    list_logical_slots,
+)
+from aurora_lab.emulator.dataplane.wal_archive import format_shrink_message
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerStartError, ToolError
+
+log = logging.getLogger(__name__)
+
+
+CANCEL_REASON = "its writer is being deleted"
+PREPARE_STEP = "upgrade"
+"""The key of the background step that creates the new version's data directory."""
+UPGRADE_RETRY_LIMIT_SECONDS = 30.0
+"""How long a failing step is retried while the writer is still running."""
+
+
+class UpgradeAbortedError(Exception):
+    """The upgrade was abandoned, and the cluster keeps its version. The message gives the reason."""
+
+
+def run_upgrade_step(controller: ClusterController, cluster: Cluster) -> bool:
+    """Run the next step of an upgrade. Return False if it has to wait, or if the instances' steps come next."""
+    record = cluster["_lab"]["upgrade"]
+    writer = controller.writer(cluster)
+    writer_deleted = writer is None or writer["DBInstanceStatus"] == "deleting"
+    # Once the new volume exists, the upgrade must go ahead, because no server replicates from the old one anymore.
+    has_new_volume = controller.plane.layout.upgraded.is_dir()
+    if "failed" not in record and (has_new_volume or cluster["EngineVersion"] != record["to"]):
+        if writer is not None and writer["DBInstanceStatus"] == "upgrading" and not has_new_volume:
+            # The region was killed. The running server was started by `pg_upgrade`, and clients can't reach it.
+            controller.plane.kill(writer["DbiResourceId"])
+        try:
+            if writer_deleted and not has_new_volume:
+                raise UpgradeAbortedError(CANCEL_REASON)
+            return _change_version(controller, cluster, record, writer)
+        except (UpgradeAbortedError, upgrading.UpgradeError, RuntimeUnavailableError) as error:
+            _abort_upgrade(controller, cluster, str(error))
+            return True
+        except Exception as error:
+            if (
+                controller.plane.layout.upgraded.is_dir()
+                or controller.failures.failing_seconds() < UPGRADE_RETRY_LIMIT_SECONDS
+            ):
+                raise
+            _abort_upgrade(controller, cluster, describe_failure(error, "a server"))
+            return True
+    if writer is not None and writer["DBInstanceStatus"] not in ("available", "deleting"):
+        return False
+    _finish_upgrade(controller, cluster, record)
+    return True
+
+
+def _change_version(
+    controller: ClusterController, cluster: Cluster, record: Document, writer: Instance | None
+) -> bool:
+    """Switch the cluster to the new version, and mark all its instances for a restart."""
+    engine_upgrade = _load_engine_upgrade(controller, record)
+    if (
+        major_version(record["to"]) != major_version(record["from"])
+        and not engine_upgrade.has_upgraded_volume()
+    ):
+        assert writer is not None, "deleting the writer cancels the upgrade"
+        if is_in_failed_zone(controller.region, writer):
+            raise UpgradeAbortedError("the Availability Zone of its writer is out")
+        if controller.is_unresponsive(writer["DbiResourceId"]):
+            controller.plane.kill(writer["DbiResourceId"])
+        if not controller.plane.is_running(writer["DbiResourceId"]):
+            # The writer or the region has died: `pg_upgrade` needs a server that was stopped cleanly.
+            start_instance(controller, cluster, writer)
+            return True
+        if controller.missed_last_measurement(writer["DbiResourceId"]):
+            return False  # It will soon either respond or count as unresponsive.
+        if "snapshot" not in record:
+            _run_precheck(engine_upgrade, cluster, writer)
+            _start_preupgrade_snapshot(controller, cluster, record)
+            return True
+        prepared = _poll_prepared_directory(controller, record)
+        snapshot = controller.region.store.get(CLUSTER_SNAPSHOT, record["snapshot"])
+        if prepared is None or (snapshot is not None and snapshot["Status"] == "creating"):
+            return False
+        if snapshot is None or snapshot["Status"] != "available":
+            raise UpgradeAbortedError(f"the snapshot {record['snapshot']} could not be made")
+        _upgrade_volume(engine_upgrade, cluster, writer["DbiResourceId"], prepared)
+    elif writer is not None:
+        engine_upgrade.check_minor_upgrade(writer)
+        _stop_writer(controller, cluster, writer["DbiResourceId"])
+    _record_new_version(controller, cluster, record)
+    controller.rebuild_data_plane()
+    engine_upgrade.adopt_upgraded_volume()
+    if major_version(record["to"]) != major_version(record["from"]) and (
+        window := controller.plane.backup.archive.restore_window()
+    ):
+        controller.emit_event(
+            format_shrink_message(window[0], "the backup starts over with a new major version")
+        )
+    return True
+
+
+class EngineUpgrade:
+    """The engine-specific part of an upgrade, implemented for PostgreSQL.
+
+    Other engines name a subclass in `Engine.upgrade_class`.
+    """
+
+    precheck_log_name = "pg_upgrade_precheck.log"
+
+    def __init__(self, controller: ClusterController, record: Document) -> None:
+        self.controller, self.record = controller, record
+
+    def has_upgraded_volume(self) -> bool:
+        """Return whether a volume of the new major version exists."""
+        return volume_major_version(self.controller.plane.layout.folder) == major_version(self.record["to"])
+
+    def find_blockers(self, cluster: Cluster, writer: Instance) -> list[str]:
+        """Return the problems that prevent a major upgrade, each as a message that says how to fix it."""
+        controller, record = self.controller, self.record
+        servers, resource_id = as_postgresql_plane(controller.plane).servers, writer["DbiResourceId"].lower()
+        blockers = find_upgrade_blockers(servers, resource_id)
+        if slots := list_logical_slots(servers, resource_id):
+            groups: list[DBParameterGroupStatus] = [{"DBParameterGroupName": record["groups"]["instance"]}]
+            # Parameters that wait for a reboot take effect, too.
+            private_after_boot: InstancePrivate = {**writer["_lab"], "booted_at": controller.region.now()}
+            parameters = effective_parameters(
+                controller.region.store,
+                controller.region.engines.get_or_install(record["to"]).catalogue,
+                {**cluster, "DBClusterParameterGroup": record["groups"]["cluster"]},
+                {**writer, "DBParameterGroups": groups, "_lab": private_after_boot},
+            )
+            if parameters.get("wal_level") != "logical":
+                blockers.append(
+                    f"there are logical replication slots ({', '.join(slots)}): drop them, or name a "
+                    "DBClusterParameterGroupName of the new version that has rds.logical_replication set to 1"
+                )
+        if not controller.region.engines.get_or_install(record["to"]).template.metadata().has_icu:
+            blockers += find_icu_usage(servers, resource_id)
+        if upgrade_checks.uses_lab_postgis(servers, upgrade_checks.list_extensions(servers, resource_id)):
+            blockers += upgrade_checks.try_fetch_postgis(
+                servers, controller.region.engines.get_or_install(record["to"]).runtime
+            )
+        return blockers + check_disk_space(servers, servers.layout.data_dir(resource_id))
+
+    def check_minor_upgrade(self, writer: Instance) -> None:
+        """Check that the new version has all collations in use. Raise UpgradeAbortedError or NotReachableError."""
+        controller, version, resource_id = self.controller, self.record["to"], writer["DbiResourceId"]
+        if controller.region.engines.get_or_install(
+            version
+        ).template.metadata().has_icu or not controller.plane.is_running(resource_id):
+            return
+        if blockers := find_icu_usage(as_postgresql_plane(controller.plane).servers, resource_id.lower()):
+            raise UpgradeAbortedError(f"{'; '.join(blockers)}, and the lab's PostgreSQL {version} has none")
+
+    def prepare(self) -> Path:
+        """Do the work that needs no downtime. Return the new data directory, which is in a separate parent folder."""
+        installation = self.controller.region.engines.get_or_install(self.record["to"])
+        installation.template.ensure_data_dir()  # Reads the server settings now, so that this doesn't add to the downtime.
+        return upgrading.create_target_data_dir(
+            as_postgresql_plane(self.controller.plane).servers, installation.runtime
+        )
+
+    def upgrade_volume(self, cluster: Cluster, resource_id: str, prepared: Path) -> None:
+        """Stop the writer, and convert the volume to the new version."""
+        controller = self.controller
+        servers, runtime = (
+            as_postgresql_plane(controller.plane).servers,
+            controller.region.engines.get_or_install(self.record["to"]).runtime,
+        )
+        log_folder, is_canceled = (
+            _upgrade_log_folder(controller, resource_id),
+            partial(_is_canceled, controller),
+        )
+        extensions = upgrade_checks.list_extensions(servers, resource_id.lower())
+        self.stop_writer(cluster, resource_id)
+        upgrading.run_pg_upgrade(
+            servers,
+            runtime,
+            prepared,
+            resource_id.lower(),
+            log_folder,
+            is_canceled=is_canceled,
+            extensions=extensions,
+        )
+
+    def adopt_upgraded_volume(self) -> None:
+        """Make the new version's data plane use the upgraded volume, if there is one."""
+        plane = as_postgresql_plane(self.controller.plane)
+        upgrading.switch_to_upgraded_volume(plane.servers, plane.nodes, plane.backup)
+
+    def stop_writer(self, cluster: Cluster, resource_id: str) -> None:
+        # Forget the prepared folder: if the region is killed from here on, that folder is left half full.
+        self.controller.update_cluster(lambda item: item["_lab"]["upgrade"].pop("prepared"))
+        _stop_writer(self.controller, cluster, resource_id)
+
+    def new_log_path(self, resource_id: str, name: str) -> Path:
+        """Return a timestamped path in the writer's folder for upgrade logs."""
+        folder = _upgrade_log_folder(self.controller, resource_id)
+        self.controller.plane.servers.runtime.make_folder(folder)
+        return folder / f"{name}.{int(datetime.now(UTC).timestamp())}"
+
+
+def _load_engine_upgrade(controller: ClusterController, record: Document) -> EngineUpgrade:
+    engine_upgrade: EngineUpgrade = resolve_name(get_engine(record["to"]).upgrade_class)(controller, record)
+    return engine_upgrade
+
+
+def _run_precheck(engine_upgrade: EngineUpgrade, cluster: Cluster, writer: Instance) -> None:
+    blockers = engine_upgrade.find_blockers(cluster, writer)
+    text = "\n".join([*(blockers or ["The cluster can be upgraded."]), ""])
+    engine_upgrade.controller.plane.servers.runtime.write(
+        engine_upgrade.new_log_path(writer["DbiResourceId"], engine_upgrade.precheck_log_name), text
+    )
+    if blockers:
+        raise UpgradeAbortedError("; ".join(blockers))
+
+
+def _start_preupgrade_snapshot(controller: ClusterController, cluster: Cluster, record: Document) -> None:
+    """Start the pre-upgrade snapshot, named as on AWS (FACTS 16.6). Raise UpgradeAbortedError if that fails."""
+    region, versions = (
+        controller.region,
+        [record[name].replace(".", "-").replace("_", "-") for name in ("from", "to")],
+    )
+    now = datetime.now(UTC).strftime("%Y-%m-%d-%H-%M")
+    name = f"preupgrade-{cluster['DBClusterIdentifier']}-{versions[0]}-to-{versions[1]}-{now}"
+    try:
+        with region.store.transaction():
+            current = controller.cluster_copy() or cluster
+            snapshot = region.store.get(CLUSTER_SNAPSHOT, name) or store_manual_snapshot(
+                region, name, current, None
+            )
+            controller.update_cluster(lambda item: item["_lab"]["upgrade"].update(snapshot=name))
+    except AwsError as error:
+        raise UpgradeAbortedError(error.message) from error
+    start_cluster_snapshot(region, snapshot)
+
+
+def _stop_writer(controller: ClusterController, cluster: Cluster, resource_id: str) -> None:
+    """Stop the writer and mark all instances as `upgrading`, so that only the upgrade restarts them."""
+    controller.background.wait_for_all()
+    for instance in controller.instances(cluster):
+        controller.region.update_document(
+            INSTANCE, instance["DBInstanceIdentifier"], partial(complete_transition, status="upgrading")
+        )
+    controller.set_serving(resource_id, False)
+    controller.plane.stop(resource_id)
+
+
+def _poll_prepared_directory(controller: ClusterController, record: Document) -> Path | None:
+    """Return the new version's empty data directory, or None while a background step creates it.
+
+    Raise UpgradeAbortedError if that step reaches the retry limit.
+    """
+    if (directory := record.get("prepared")) and Path(directory).is_dir():
+        return Path(directory)
+    if controller.failures.failing_seconds(PREPARE_STEP) > UPGRADE_RETRY_LIMIT_SECONDS:
+        raise UpgradeAbortedError(controller.failures.last_cause(PREPARE_STEP))
+    controller.background.start(PREPARE_STEP, partial(_prepare_directory, controller, record["to"]))
+    return None
+
+
+def _prepare_directory(controller: ClusterController, version: str) -> None:
+    cluster = controller.current_target()
+    existing = cluster["_lab"].get("upgrade", {}).get("prepared") if cluster else None
+    if existing and Path(existing).is_dir():
+        return  # It was created after the controller read the document. Preparing another one would delete it.
+    directory = _load_engine_upgrade(controller, {"to": version}).prepare()
+
+    def record_directory(item: Cluster) -> None:
+        upgrade = item["_lab"].get("upgrade")
+        if upgrade is not None and "failed" not in upgrade:
+            upgrade["prepared"] = str(directory)
+
+    controller.update_cluster(record_directory)
+    cluster = controller.cluster_copy()
+    if cluster is None or cluster["_lab"].get("upgrade", {}).get("prepared") != str(directory):
+        controller.plane.servers.runtime.remove_tree(directory.parent)  # The upgrade was canceled meanwhile.
+
+
+def _upgrade_volume(
+    engine_upgrade: EngineUpgrade, cluster: Cluster, resource_id: str, prepared: Path
+) -> None:
+    """Convert the volume. Raise UpgradeAbortedError if that fails after the writer has stopped."""
+    try:
+        engine_upgrade.upgrade_volume(cluster, resource_id, prepared)
+    except (ClusterError, ServerStartError, ToolError, OSError) as error:
+        if "prepared" in (engine_upgrade.controller.cluster_copy() or cluster)["_lab"].get("upgrade", {}):
+            raise  # The writer hasn't stopped yet.
+        if _is_canceled(engine_upgrade.controller):
+            raise UpgradeAbortedError(CANCEL_REASON) from error
+        # Don't retry, because the cluster is down for clients meanwhile.
+        raise UpgradeAbortedError(describe_failure(error, "a server of the new version")) from error
+
+
+def _is_canceled(controller: ClusterController) -> bool:
+    cluster = controller.cluster_copy()
+    writer = controller.writer(cluster) if cluster is not None else None
+    return writer is None or writer["DBInstanceStatus"] == "deleting"
+
+
+def _record_new_version(controller: ClusterController, cluster: Cluster, record: Document) -> None:
+    """Store the new version and its parameter groups, and mark each instance for a restart."""
+    groups = record["groups"]
+
+    def set_cluster_version(item: Cluster) -> None:
+        item["EngineVersion"] = record["to"]
+        item["DBClusterParameterGroup"] = groups.get("cluster", item["DBClusterParameterGroup"])
+
+    def set_instance_version(item: Instance) -> None:
+        item["EngineVersion"] = record["to"]
+        item["_lab"].update({"restart": True})
+        if groups:
+            item["DBParameterGroups"] = [
+                {"DBParameterGroupName": groups["instance"], "ParameterApplyStatus": "in-sync"}
+            ]
+
+    with controller.region.store.transaction():
+        for instance in controller.instances(cluster):
+            controller.region.update_document(
+                INSTANCE, instance["DBInstanceIdentifier"], set_instance_version
+            )
+        controller.update_cluster(set_cluster_version)
+
+
+def _abort_upgrade(controller: ClusterController, cluster: Cluster, reason: str) -> None:
+    """Record that the upgrade has failed. The cluster keeps its version, and its writer continues or restarts."""
+    log.warning("%s was not upgraded: %s", controller.resource_id, reason)
+    emit_rds_event(controller.region, "RDS-EVENT-0174", cluster["DBClusterIdentifier"])
+    controller.emit_event(f"The cluster was not upgraded, because {reason}.", "failure")
+    controller.update_cluster(lambda item: item["_lab"]["upgrade"].update(failed=reason))
+
+
+def _finish_upgrade(controller: ClusterController, cluster: Cluster, record: Document) -> None:
+    def mark_finished(item: Cluster) -> None:
+        complete_transition(item)
+        item["_lab"].pop("upgrade", None)
+
+    controller.update_cluster(mark_finished)
+    if "failed" not in record:
+        event = (
+            "RDS-EVENT-0173"
+            if major_version(record["to"]) == major_version(record["from"])
+            else "RDS-EVENT-0176"
+        )
+        emit_rds_event(controller.region, event, cluster["DBClusterIdentifier"])
+
+
+def _upgrade_log_folder(controller: ClusterController, resource_id: str) -> Path:
+    return controller.plane.layout.state_dir(resource_id.lower()) / upgrading.UPGRADE_LOGS_DIR

@@ -1,0 +1,303 @@
+"""Validates requests for Aurora clusters and instances, and raises the same errors as AWS."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.clusters.request_rules import (
+    CLUSTER_LEVEL_CREATE_PARAMS,
+    CLUSTER_LEVEL_MODIFY_PARAMS,
+    CREATE_CLUSTER,
+    CREATE_INSTANCE,
+    MODIFY_CLUSTER,
+    MODIFY_INSTANCE,
+    without_no_op_values,
+)
+from aurora_lab.emulator.controlplane.controllers.failures import failure_cause
+from aurora_lab.emulator.controlplane.engines.registry import AURORA_ENGINE_NAMES, ENGINES, get_engine
+from aurora_lab.emulator.controlplane.managed_passwords import generate_password_if_managed
+from aurora_lab.emulator.controlplane.metadata.certificates import AUTHORITY_NAMES
+from aurora_lab.emulator.controlplane.metadata.instance_classes import SERVERLESS_CLASS, vcpus_and_memory
+from aurora_lab.emulator.controlplane.metadata.option_groups import default_option_group as option_group_of
+from aurora_lab.emulator.controlplane.metadata.subnets import get_subnet_group
+from aurora_lab.emulator.controlplane.resources.documents import (
+    CLUSTER_PARAMETER_GROUP,
+    INSTANCE_PARAMETER_GROUP,
+    Cluster,
+    Instance,
+)
+from aurora_lab.emulator.controlplane.state import common as rules
+from aurora_lab.emulator.controlplane.state import validation
+from aurora_lab.emulator.controlplane.state.common import availability_zones, parameter_group_family
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE_STATUSES
+
+MAX_ZONES = 3
+BACKUP_RESOURCE_TYPE = "cluster-auto-backup"
+"""The only resource type that a cluster's TagSpecifications can name."""
+
+
+DELETABLE_INSTANCE_STATUSES = KEY_INACCESSIBLE_STATUSES | {
+    "available",
+    "creating",
+    "stopped",
+    "failed",
+    "upgrading",
+    "incompatible-restore",
+}
+
+
+def validate_create_cluster(engine: str, params: dict[str, Any]) -> None:
+    """Validate the parts of CreateDBCluster that a restore takes from its source instead. Raise AwsError."""
+    if engine in ("postgres", "mysql"):
+        raise rules.invalid_parameter_combination(
+            f"A Multi-AZ DB cluster (Engine {engine}) is not offered by this local region. For an Aurora cluster, use "
+            "the engine aurora-postgresql or aurora-mysql."
+        )
+    CREATE_CLUSTER.reject_unsupported(without_no_op_values(params))
+    generate_password_if_managed(params)
+    for name in ("MasterUsername", "MasterUserPassword"):
+        if not params.get(name):
+            raise rules.invalid_parameter_value(
+                f"The parameter {name} must be provided and must not be blank."
+            )
+    engine_rules = ENGINES.get(
+        engine, ENGINES[rules.AURORA_POSTGRESQL]
+    )  # An unknown engine is refused later.
+    engine_rules.validate_master_username(params["MasterUsername"])
+    if params.get("DatabaseName"):
+        engine_rules.validate_database_name(params["DatabaseName"])
+
+
+def validate_new_cluster_settings(params: dict[str, Any]) -> None:
+    """Validate the settings of a cluster that is being created or restored. Raise AwsError."""
+    if params.get("EngineMode") not in (None, "provisioned"):
+        raise rules.invalid_parameter_combination(
+            f"The engine mode {params['EngineMode']} you requested is currently unavailable."
+        )
+    if scaling := params.get("ServerlessV2ScalingConfiguration"):
+        validation.validate_serverless_scaling(
+            scaling.get("MinCapacity"), scaling.get("MaxCapacity"), scaling.get("SecondsUntilAutoPause")
+        )
+    for item in params.get("TagSpecifications") or ():
+        if item.get("ResourceType") != BACKUP_RESOURCE_TYPE:
+            raise rules.invalid_parameter_value(
+                f"Invalid resource type {item.get('ResourceType')} in TagSpecifications: it must be "
+                f"{BACKUP_RESOURCE_TYPE}."
+            )
+    _validate_cluster_values(params)
+
+
+def validate_modify_cluster(params: dict[str, Any]) -> None:
+    """Validate the parts of ModifyDBCluster that don't depend on the cluster. Raise AwsError."""
+    if params.get("EngineMode") not in (None, "provisioned"):
+        raise rules.invalid_parameter_combination(
+            "The DB engine mode can be modified only from serverless to provisioned."
+        )
+    MODIFY_CLUSTER.reject_unsupported(without_no_op_values(params))
+    _validate_cluster_values(params)
+
+
+def _validate_cluster_values(params: dict[str, Any]) -> None:
+    if (password := params.get("MasterUserPassword")) is not None:
+        validation.validate_password(password)
+    validation.validate_range(
+        "BackupRetentionPeriod", params.get("BackupRetentionPeriod"), validation.RETENTION_DAYS
+    )
+    validation.validate_range("Port", params.get("Port"), validation.VALID_PORTS)
+    if (window := params.get("PreferredBackupWindow")) is not None:
+        validation.parse_backup_window(window)
+    if (window := params.get("PreferredMaintenanceWindow")) is not None:
+        validation.parse_maintenance_window(window)
+    if params.get("StorageType") not in (None, "aurora", "aurora-iopt1"):
+        raise rules.invalid_parameter_value(
+            f"Invalid storage type {params['StorageType']}: Aurora has aurora and aurora-iopt1."
+        )
+    validation.validate_lifecycle_support(params.get("EngineLifecycleSupport"))
+
+
+def resolve_availability_zones(region: RegionState, requested: Sequence[str] | None) -> list[str]:
+    """Return the three Availability Zones for a new cluster's storage, the requested ones first.
+
+    Raise InvalidParameterValue or InvalidVPCNetworkStateFault.
+    """
+    available, zone_names = availability_zones(region.name), list(requested or ())
+    if len(zone_names) > MAX_ZONES:
+        raise rules.invalid_parameter_value(f"You cannot specify more than {MAX_ZONES} availability zones.")
+    unknown = [zone for zone in zone_names if zone not in available]
+    if unknown:
+        listed = ", ".join(unknown)
+        subject = f"zone '[{listed}]' is" if len(unknown) == 1 else f"zones '[{listed}]' are"
+        raise aws_error(
+            "InvalidVPCNetworkStateFault",
+            f"Availability {subject} unavailable in this region, please choose another zone set.",
+        )
+    return list(dict.fromkeys([*zone_names, *available]))
+
+
+def validate_network_type(
+    region: RegionState, subnet_group_name: str | None, network_type: str | None
+) -> None:
+    validation.validate_network_type(
+        network_type, get_subnet_group(region, subnet_group_name or "default")["SupportedNetworkTypes"]
+    )
+
+
+def aurora_option_group_name(version: str) -> str:
+    """Return the name of the default option group, the only one that an Aurora version has."""
+    return option_group_of(version, get_engine(version).name)
+
+
+def resolve_cluster_parameter_group(region: RegionState, name: str | None, family: str) -> str:
+    """Return the group's stored name, or the family's default for None.
+
+    Raise DBClusterParameterGroupNotFoundFault or InvalidParameterCombination.
+    """
+    if name is None or name == f"default.{family}":
+        return f"default.{family}"
+    group = region.store.get(CLUSTER_PARAMETER_GROUP, name.lower())
+    if group is None:
+        raise aws_error("DBClusterParameterGroupNotFoundFault", f"DBClusterParameterGroup not found: {name}")
+    if group["DBParameterGroupFamily"] != family:
+        raise rules.invalid_parameter_combination(
+            f"The parameter group {name} with DBParameterGroupFamily {group['DBParameterGroupFamily']} "
+            f"can't be used for this cluster. Use a parameter group with DBParameterGroupFamily {family}."
+        )
+    return str(group["DBClusterParameterGroupName"])
+
+
+def validate_create_instance(engine: str, class_name: str, params: dict[str, Any]) -> None:
+    """Validate the parts of CreateDBInstance that don't depend on the cluster. Raise AwsError."""
+    if engine not in AURORA_ENGINE_NAMES:
+        raise validation.unsupported_error(f"A DB instance with engine {engine}")
+    if not params.get("DBClusterIdentifier"):
+        raise rules.invalid_parameter_combination(f"DBClusterIdentifier is required for engine {engine}.")
+    if params.get("DeletionProtection") is not None:
+        raise rules.invalid_parameter_combination(
+            "Deletion Protection can only be applied on the Cluster level, not for individual instances"
+        )
+    for name in _present_params(params, CLUSTER_LEVEL_CREATE_PARAMS):
+        raise rules.invalid_parameter_combination(
+            "The requested DB Instance will be a member of a DB Cluster. "
+            f"Set {CLUSTER_LEVEL_CREATE_PARAMS[name]} for the DB Cluster."
+        )
+    if params.get("MultiAZ"):
+        raise rules.invalid_parameter_combination(
+            "MultiAZ is not supported for Aurora: add a reader in another zone instead."
+        )
+    CREATE_INSTANCE.reject_unsupported(without_no_op_values(params))
+    validate_instance_class(class_name)
+    _validate_instance_values(params)
+
+
+def validate_modify_instance(params: dict[str, Any]) -> None:
+    """Validate the parts of ModifyDBInstance that don't depend on the instance. Raise AwsError."""
+    for name in _present_params(params, CLUSTER_LEVEL_MODIFY_PARAMS):
+        raise rules.invalid_parameter_combination(
+            "The specified DB Instance is a member of a cluster. "
+            f"Modify {CLUSTER_LEVEL_MODIFY_PARAMS[name]} for the DB Cluster using the ModifyDbCluster API"
+        )
+    MODIFY_INSTANCE.reject_unsupported(without_no_op_values(params))
+    if params.get("DBInstanceClass") is not None:
+        validate_instance_class(params["DBInstanceClass"])
+    _validate_instance_values(params)
+
+
+def validate_instance_against_cluster(region: RegionState, cluster: Cluster, params: dict[str, Any]) -> None:
+    """Validate the instance parameters that depend on the cluster. Raise AwsError."""
+    version = cluster["EngineVersion"]
+    engine = get_engine(cluster)
+    engine.validate_supported_params(params)
+    if params.get("LicenseModel") not in (None, engine.license):
+        raise rules.invalid_parameter_combination(
+            f"The only license model of {engine.name} is {engine.license}."
+        )
+    require_serverless_configuration(cluster, params.get("DBInstanceClass"))
+    monitoring = cluster.get("MonitoringInterval")
+    if monitoring and params.get("MonitoringInterval") not in (None, monitoring):
+        raise rules.invalid_parameter_combination(
+            "MonitoringInterval conflicts with cluster level parameter."
+        )
+    # Templates repeat the cluster's setting on its instances, because linters require it there.
+    if params.get("StorageEncrypted") not in (None, cluster["StorageEncrypted"]):
+        raise rules.invalid_parameter_combination(
+            "The requested DB Instance will be a member of a DB Cluster. Set storage encryption for the DB Cluster."
+        )
+    storage = cluster.get("StorageType", "aurora")
+    if params.get("StorageType") not in (None, storage):
+        raise rules.invalid_parameter_combination(
+            f"Storage type {params['StorageType']} is not that of the DB Cluster, which has {storage}. "
+            "Set the storage type for the DB Cluster."
+        )
+    group = params.get("DBSubnetGroupName")
+    validate_network_type(region, group or cluster["DBSubnetGroup"], params.get("NetworkType"))
+    if group is not None and group.lower() != cluster["DBSubnetGroup"].lower():
+        raise rules.invalid_parameter_combination(
+            f"The DB subnet group {group} is not that of the DB Cluster, which is in {cluster['DBSubnetGroup']}."
+        )
+    validation.validate_option_group(params.get("OptionGroupName"), aurora_option_group_name(version))
+    zone = params.get("AvailabilityZone")
+    if zone is not None and zone not in availability_zones(region.name):
+        raise rules.invalid_parameter_value(
+            f"Invalid availability zone {zone}: this cluster has {', '.join(availability_zones(region.name))}."
+        )
+
+
+def require_serverless_configuration(cluster: Cluster, class_name: str | None) -> None:
+    """Raise InvalidParameterCombination for `db.serverless` in a cluster without a Serverless v2 capacity range."""
+    if class_name == SERVERLESS_CLASS and "ServerlessV2ScalingConfiguration" not in cluster:
+        raise rules.invalid_parameter_combination(
+            "Set the Serverless v2 scaling configuration on the parent DB cluster "
+            "before creating a Serverless v2 DB instance."
+        )
+
+
+def validate_instance_class(class_name: str) -> None:
+    if vcpus_and_memory(class_name) is None:
+        raise rules.invalid_parameter_value(
+            f"Invalid DB Instance class: {class_name}. describe-orderable-db-instance-options lists those there are."
+        )
+
+
+def resolve_instance_parameter_group(region: RegionState, version: str, name: str | None) -> str:
+    """Return the group's stored name, or the version's default for None.
+
+    Raise DBParameterGroupNotFound or InvalidParameterCombination.
+    """
+    group_family = parameter_group_family(version)
+    if name is None or name == f"default.{group_family}":
+        return f"default.{group_family}"
+    group = region.store.get(INSTANCE_PARAMETER_GROUP, name.lower())
+    if group is None:
+        raise aws_error("DBParameterGroupNotFoundFault", f"DBParameterGroup not found: {name}")
+    if group["DBParameterGroupFamily"] != group_family:
+        raise rules.invalid_parameter_combination(
+            f"The parameter group {name} is not of the family {group_family}."
+        )
+    return str(group["DBParameterGroupName"])
+
+
+def _present_params(params: Mapping[str, Any], names: Mapping[str, str]) -> list[str]:
+    return [name for name in names if params.get(name) not in validation.EMPTY_VALUES]
+
+
+def _validate_instance_values(params: dict[str, Any]) -> None:
+    validation.validate_range("PromotionTier", params.get("PromotionTier"), validation.PROMOTION_TIERS)
+    if (window := params.get("PreferredMaintenanceWindow")) is not None:
+        validation.parse_maintenance_window(window)
+    if params.get("CACertificateIdentifier") not in (None, *AUTHORITY_NAMES):
+        raise aws_error(
+            "CertificateNotFoundFault", f"Certificate not found: {params['CACertificateIdentifier']}"
+        )
+
+
+def can_delete_instance(region: RegionState, instance: Instance) -> bool:
+    """Return whether an instance can be deleted now. A brief transition prevents that, unless its step keeps failing.
+
+    Deleting the writer during an upgrade cancels the upgrade, if that is still possible.
+    """
+    if instance["DBInstanceStatus"] in DELETABLE_INSTANCE_STATUSES:
+        return True
+    return bool(failure_cause(region, instance))

@@ -1,0 +1,63 @@
+"""Runs a controller's slow steps in the background, so that a base backup, for example, can't delay a failover."""
+
+from __future__ import annotations
+
+import logging
+import threading
+from collections.abc import Callable
+from time import monotonic
+
+from aurora_lab.emulator.controlplane.controllers.failures import FailureTracker
+
+log = logging.getLogger(__name__)
+
+RETRY_DELAY_SECONDS = 1.0
+"""Real seconds before a failed step is retried."""
+
+
+class BackgroundSteps:
+    """Runs each step in its own thread, at most one per key, and calls `done` with the key afterwards."""
+
+    def __init__(self, done: Callable[[str], None], failures: FailureTracker) -> None:
+        self._on_done = done
+        self._failures = failures
+        self._lock = threading.Condition()
+        self._running: set[str] = set()
+        self._retry_at: dict[str, float] = {}
+
+    def start(self, key: str, step: Callable[[], object]) -> bool:
+        """Start `step`. Return False instead if a step with this key is running or has just failed."""
+        with self._lock:
+            if key in self._running or monotonic() < self._retry_at.get(key, 0.0):
+                return False
+            self._running.add(key)
+        threading.Thread(target=self._run_step, args=(key, step), name=f"step {key}", daemon=True).start()
+        return True
+
+    def is_running(self, key: str) -> bool:
+        with self._lock:
+            return key in self._running
+
+    def is_any_running(self) -> bool:
+        with self._lock:
+            return bool(self._running)
+
+    def wait_for_all(self, timeout: float = 60.0) -> bool:
+        """Wait until no step is running. Return False on timeout."""
+        with self._lock:
+            return self._lock.wait_for(lambda: not self._running, timeout)
+
+    def _run_step(self, key: str, step: Callable[[], object]) -> None:
+        try:
+            step()
+            self._failures.record_success(key)
+            delay = 0.0
+        except Exception as error:
+            if self._failures.record_failure(key, error):
+                log.exception("background step %s failed, retrying", key)
+            delay = RETRY_DELAY_SECONDS
+        with self._lock:
+            self._retry_at[key] = monotonic() + delay
+            self._running.discard(key)
+            self._lock.notify_all()
+        self._on_done(key)

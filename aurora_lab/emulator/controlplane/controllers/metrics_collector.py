@@ -1,0 +1,178 @@
+"""Computes the CloudWatch metrics of instances and cluster volumes from server measurements.
+
+    metric                 scope       unit          meaning in the emulator
+    CPUUtilization         instance    Percent       CPU of the server's processes since the last sample, as a
+                                                     share of the vCPUs of its class or of the machine,
+                                                     whichever has fewer (`db.serverless`: at its maximum)
+    DatabaseConnections    instance    Count         client connections now, without the region's own
+    AuroraReplicaLag       reader      Milliseconds  current lag behind the writer
+    VolumeReadIOPs         cluster     Count         billed reads in the last 5 minutes, of all instances
+    VolumeWriteIOPs        cluster     Count         billed writes in the last 5 minutes (FACTS 8.31, 8.33)
+
+Instances have a data point each lab minute, under DBInstanceIdentifier and under DBClusterIdentifier with
+Role; clusters have one every five lab minutes. Nothing is sampled more than once per real second. The state
+file stores the total billed I/O (kind `BilledIO`), so that it survives a restart of the region.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from time import monotonic
+from typing import Final, TypeVar
+
+from aurora_lab.emulator.controlplane.metadata.instance_classes import is_serverless
+from aurora_lab.emulator.controlplane.parameters.effects import instance_host
+from aurora_lab.emulator.controlplane.resources.documents import Cluster, Instance
+from aurora_lab.emulator.controlplane.state.auto_pause import is_paused
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import Document, Kind
+from aurora_lab.emulator.dataplane.types import Measurement
+from aurora_lab.models.billed_io import write_units
+from aurora_lab.models.serverless import VCPUS_PER_ACU
+
+N = TypeVar("N", int, float)
+
+BILLED_IO: Final = Kind[Document]("BilledIO")
+SAMPLE_INTERVAL_LAB_SECONDS = 60.0
+"""The time between two samples of an instance's metrics."""
+IO_INTERVAL_LAB_SECONDS = 300.0
+"""The time between two counts of a volume's I/O (FACTS 8.33)."""
+
+
+@dataclass(frozen=True, slots=True)
+class CpuUsage:
+    """An instance's CPU usage since the previous measurement."""
+
+    vcpus: float
+    """The average number of fully busy vCPUs."""
+    seconds: float
+    """The length of the interval in real seconds, or 0 for the first measurement."""
+
+
+class MetricsCollector:
+    """Collects the metrics of one cluster or replication group. Only its controller's thread may use it."""
+
+    def __init__(self, region: RegionState, resource_id: str) -> None:
+        self._region = region
+        self._resource_id = resource_id
+        self._latest: dict[str, tuple[float, Measurement]] = {}
+        self._last_sampled: dict[str, tuple[float, Measurement]] = {}
+        self._measured_since_sample: set[str] = set()
+        self._next_sample = self._next_io = 0.0
+        self._reported_io = read_billed_io(region, resource_id)
+
+    def is_sample_due(self) -> bool:
+        """Return whether the next pass has to take a full measurement."""
+        return self.seconds_until_sample() <= 0
+
+    def seconds_until_sample(self) -> float:
+        return self._next_sample - monotonic()
+
+    def record_measurement(self, resource_id: str, measurement: Measurement) -> CpuUsage:
+        """Record a full measurement, and return the CPU usage since the previous one."""
+        now = monotonic()
+        at, before = self._latest.get(resource_id, (now, measurement))
+        self._latest[resource_id] = (now, measurement)
+        self._measured_since_sample.add(resource_id)
+        return _cpu_usage(now - at, before, measurement)
+
+    def sample_if_due(self, cluster: Cluster | None, instances: list[Instance]) -> None:
+        """Once per lab minute, record CloudWatch metrics for the servers that were just measured."""
+        if not self.is_sample_due():
+            return
+        now, at = monotonic(), datetime.now(UTC)
+        self._next_sample = now + self._region.clock.to_real_seconds(SAMPLE_INTERVAL_LAB_SECONDS)
+        # Drop the servers that weren't measured, so that their intervals start over.
+        self._latest = {
+            name: latest for name, latest in self._latest.items() if name in self._measured_since_sample
+        }
+        self._measured_since_sample.clear()
+        for instance in instances:
+            if is_paused(instance):
+                for name, unit in (("CPUUtilization", "Percent"), ("DatabaseConnections", "Count")):
+                    self._region.metrics.record(
+                        name, 0.0, unit, *instance_dimensions(cluster, instance), at=at
+                    )
+            elif instance["DbiResourceId"] in self._latest and "DBInstanceIdentifier" in instance:
+                self._sample_instance(cluster, instance, at)
+        self._last_sampled = dict(self._latest)
+        if cluster is not None:
+            self._count_billed_io(cluster, at)
+
+    def _sample_instance(self, cluster: Cluster | None, instance: Instance, at: datetime) -> None:
+        resource_id = instance["DbiResourceId"]
+        now, measurement = self._latest[resource_id]
+        since, before = self._last_sampled.get(resource_id, (now, measurement))
+        usage = _cpu_usage(now - since, before, measurement)
+        record, dimensions = self._region.metrics.record, instance_dimensions(cluster, instance)
+        if usage.seconds:
+            percent = min(100.0, 100 * usage.vcpus / effective_vcpus(cluster, instance))
+            record("CPUUtilization", percent, "Percent", *dimensions, at=at)
+        record("DatabaseConnections", measurement.connections, "Count", *dimensions, at=at)
+        if measurement.lag_ms is not None and cluster is not None:
+            record("AuroraReplicaLag", measurement.lag_ms, "Milliseconds", *dimensions, at=at)
+
+    def _count_billed_io(self, cluster: Cluster, at: datetime) -> None:
+        """Add new reads and writes to the total, and record them as metrics every five lab minutes."""
+        store = self._region.store
+        total = read_billed_io(self._region, self._resource_id)
+        servers: Document = dict(total["servers"])
+        for resource_id, (_, measurement) in self._latest.items():
+            counters = [measurement.pages_read, measurement.log_writes, measurement.log_bytes]
+            # Count a new server from its current values, because other servers wrote its volume before.
+            pages, writes, wal_bytes = _counter_deltas(servers.get(resource_id, counters), counters)
+            total["reads"] += pages
+            if not measurement.in_recovery:
+                total["writes"] += write_units(writes, wal_bytes)
+            servers[resource_id] = counters
+        if servers != total["servers"]:
+            total["servers"] = servers
+            store.put(BILLED_IO, self._resource_id, total)
+        if monotonic() < self._next_io:
+            return
+        if self._next_io:
+            dimensions = {"DBClusterIdentifier": cluster["DBClusterIdentifier"]}
+            for name, key in (("VolumeReadIOPs", "reads"), ("VolumeWriteIOPs", "writes")):
+                self._region.metrics.record(
+                    name, total[key] - self._reported_io[key], "Count", dimensions, at=at
+                )
+        self._reported_io = total
+        self._next_io = monotonic() + self._region.clock.to_real_seconds(IO_INTERVAL_LAB_SECONDS)
+
+
+def read_billed_io(region: RegionState, resource_id: str) -> Document:
+    """Return a volume's total billed `reads` and `writes` since its creation."""
+    total = region.store.get(BILLED_IO, resource_id)
+    return total or {"reads": 0, "writes": 0, "servers": {}}
+
+
+def instance_dimensions(cluster: Cluster | None, instance: Instance) -> list[dict[str, str]]:
+    """Return the dimension sets under which CloudWatch shows an instance's metrics."""
+    identifier = instance["DBInstanceIdentifier"]
+    dimensions = [{"DBInstanceIdentifier": identifier}]
+    if cluster is not None:
+        role = "WRITER" if cluster["_lab"]["writer"] == identifier else "READER"
+        dimensions.append({"DBClusterIdentifier": cluster["DBClusterIdentifier"], "Role": role})
+    return dimensions
+
+
+def effective_vcpus(cluster: Cluster | None, instance: Instance) -> float:
+    """Return the vCPUs of the instance's class (serverless: at maximum capacity), capped at the machine's."""
+    vcpus: float = instance_host(cluster, instance).vcpus
+    if cluster is not None and is_serverless(instance):
+        vcpus = cluster["ServerlessV2ScalingConfiguration"]["MaxCapacity"] * VCPUS_PER_ACU
+    return min(vcpus, os.cpu_count() or 1)
+
+
+def _cpu_usage(seconds: float, before: Measurement, measurement: Measurement) -> CpuUsage:
+    (cpu,) = _counter_deltas([before.cpu_seconds], [measurement.cpu_seconds])
+    return CpuUsage(cpu / seconds if seconds else 0.0, seconds)
+
+
+def _counter_deltas(before: Sequence[N], now: Sequence[N]) -> list[N]:
+    """Return each counter's increase. If any has decreased, the server restarted, so return the full values."""
+    was_reset = any(new < old for old, new in zip(before, now, strict=True))
+    return list(now) if was_reset else [new - old for old, new in zip(before, now, strict=True)]

@@ -1,0 +1,97 @@
+"""The registry of a Region's controllers: one per cluster or replication group."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from aurora_lab.emulator.controlplane.controllers.controller import Controller
+from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, Instance, is_rds_instance
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import DocumentChange, Store
+
+
+class ControllerRegistry:
+    """All controllers of a Region, by resource id. Thread-safe."""
+
+    def __init__(self, make: Callable[[str], Controller[Any]]) -> None:
+        """`make` returns an unstarted controller for a resource id."""
+        self._create = make
+        self._controllers: dict[str, Controller[Any]] = {}
+        self._lock = threading.Lock()
+        """The innermost lock. Never access the state file while holding it."""
+        self._stopped = False
+
+    def all(self) -> list[Controller[Any]]:
+        with self._lock:
+            return list(self._controllers.values())
+
+    def find(self, resource_id: str) -> Controller[Any] | None:
+        with self._lock:
+            return self._controllers.get(resource_id)
+
+    def get_or_start(self, resource_id: str) -> Controller[Any]:
+        """Return the controller of a cluster or replication group, creating and starting it if necessary."""
+        if (existing := self.find(resource_id)) is not None:
+            return existing
+        # Create it outside the lock: this reads the state file, whose holder may be waiting for the lock.
+        created = self._create(resource_id)
+        with self._lock:
+            controller = self._controllers.setdefault(resource_id, created)
+            if controller is created and not self._stopped:
+                controller.start()
+        return controller
+
+    def wake_all(self) -> None:
+        for controller in self.all():
+            controller.wake()
+
+    def mark_all_active(self) -> None:
+        """Make all controllers measure their servers, which may have been changed from outside."""
+        for controller in self.all():
+            controller.idle_detector.mark_active()
+            controller.wake_if_sleeping()
+
+    def remove(self, resource_id: str) -> None:
+        """Drop the controller of a deleted cluster."""
+        with self._lock:
+            self._controllers.pop(resource_id, None)
+
+    def stop_reconciling(self) -> None:
+        """Let no controller start another step, and wait for the running steps."""
+        with self._lock:
+            self._stopped = True
+        for controller in self.all():
+            controller.stop_reconciling()
+
+    def pop_all(self) -> list[Controller[Any]]:
+        """Remove and return all controllers."""
+        with self._lock:
+            controllers = list(self._controllers.values())
+            self._controllers.clear()
+        return controllers
+
+
+def instance_controller(region: RegionState, instance: Instance) -> Controller[Any]:
+    """Return the controller that manages an Aurora or RDS instance."""
+    if is_rds_instance(instance):
+        return region.component(ControllerRegistry).get_or_start(instance["_lab"]["plane"])
+    cluster = region.store.view(CLUSTER)[instance["DBClusterIdentifier"]]
+    return region.component(ControllerRegistry).get_or_start(cluster["DbClusterResourceId"])
+
+
+def affected_resource_ids(store: Store, change: DocumentChange) -> Iterator[str]:
+    """Yield the resource ids of the clusters and replication groups that a changed document belongs to."""
+    kind, *states = change
+    for document in states:
+        if document is None:
+            continue
+        if kind == "DBCluster":
+            yield document["DbClusterResourceId"]
+        elif kind == "DBInstance" and is_rds_instance(document):
+            yield document["_lab"]["plane"]
+        elif kind == "DBInstance":
+            cluster = store.view(CLUSTER).get(document["DBClusterIdentifier"])
+            if cluster is not None:
+                yield cluster["DbClusterResourceId"]

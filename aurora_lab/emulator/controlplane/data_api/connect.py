@@ -1,0 +1,97 @@
+"""Opens a Data API session: finds the cluster by its ARN, and the user and password in their secret."""
+
+from __future__ import annotations
+
+from pkgutil import resolve_name
+
+from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
+from aurora_lab.emulator.controlplane.clusters.auto_pause import resume_for_admin_action
+from aurora_lab.emulator.controlplane.data_api.errors import SERVICE, validation_error
+from aurora_lab.emulator.controlplane.data_api.session import (
+    STATEMENT_TIMEOUT_SECONDS,
+    ConnectionParams,
+    DataApiSession,
+)
+from aurora_lab.emulator.controlplane.engines.registry import get_engine
+from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, Cluster
+from aurora_lab.emulator.controlplane.secrets_manager import (
+    InvalidSecretError,
+    SecretNotFoundError,
+    read_secret_credentials,
+)
+from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
+from aurora_lab.emulator.controlplane.state.auto_pause import pause_state
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+
+
+def open_session(
+    region: RegionState,
+    cluster_arn: str,
+    secret_arn: str,
+    database: str | None,
+    *,
+    timeout: float = STATEMENT_TIMEOUT_SECONDS,
+) -> DataApiSession:
+    """Open an autocommit session on a cluster's writer, as the user in the secret. Raises AwsError.
+
+    `timeout` limits each statement, in seconds; 0 means no limit.
+    """
+    cluster = _require_usable_cluster(region, cluster_arn)
+    user, password = _read_credentials(region, secret_arn)
+    host, port = region.router_address
+    engine = get_engine(cluster)
+    # The server speaks first, so the router can't read a host name. The endpoint has its own address or port.
+    if engine.server_speaks_first:
+        host, port = region.router.socket_addresses()[cluster["Endpoint"]]
+    elif cluster["Port"] in region.router.ports():
+        port = cluster["Port"]
+    database = database or cluster.get("DatabaseName") or engine.default_database
+    session: DataApiSession = resolve_name(engine.data_api_session_class)(
+        ConnectionParams(cluster["Endpoint"], host, port, user, password, database), timeout
+    )
+    return session
+
+
+def _require_usable_cluster(region: RegionState, cluster_arn: str) -> Cluster:
+    """Return the cluster. Raise AwsError if the Data API can't use it now, and resume it if it is paused."""
+    if not cluster_arn.startswith("arn:"):
+        raise validation_error(f"Invalid cluster arn: {cluster_arn}")
+    cluster = region.store.get(CLUSTER, resolve_resource_name(region, "cluster", cluster_arn))
+    if cluster is None or cluster["DBClusterArn"] != cluster_arn or not cluster["HttpEndpointEnabled"]:
+        raise _not_enabled_error(cluster_arn)
+    if cluster["_lab"].get("renamed"):
+        raise _not_enabled_error(
+            cluster_arn,
+            " The HTTP endpoint still has the cluster's old name. Disable it, and enable it again.",
+        )
+    name = cluster["DBClusterIdentifier"]
+    writer = region.store.get(INSTANCE, cluster["_lab"]["writer"] or "")
+    if writer is None:
+        raise aws_error("DatabaseNotFoundException", f"DB cluster {name} has no DB instance.", SERVICE)
+    if pause_state(writer) is not None:
+        resume_for_admin_action(region, cluster)
+        region.wake_cluster(name)
+        raise aws_error(
+            "DatabaseResumingException",
+            f"The Aurora DB instance {writer['DBInstanceIdentifier']} is resuming after being auto-paused. "
+            "Please wait a few seconds and try again.",
+            SERVICE,
+        )
+    return cluster
+
+
+def _not_enabled_error(cluster_arn: str, hint: str = "") -> AwsError:
+    return aws_error(
+        "HttpEndpointNotEnabledException",
+        f"HttpEndpoint is not enabled for resource {cluster_arn}.{hint}",
+        SERVICE,
+    )
+
+
+def _read_credentials(region: RegionState, secret_arn: str) -> tuple[str, str]:
+    try:
+        return read_secret_credentials(region, secret_arn)
+    except SecretNotFoundError as error:
+        raise aws_error("SecretsErrorException", str(error), SERVICE) from error
+    except InvalidSecretError as error:
+        raise aws_error("InvalidSecretException", str(error), SERVICE) from error

@@ -1,0 +1,141 @@
+"""The DSQL listener: validates a client's auth token, then runs a session between it and the server."""
+
+from __future__ import annotations
+
+import secrets
+import threading
+from collections import deque
+from collections.abc import Callable, Collection, Iterable
+from contextlib import closing
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from time import monotonic
+
+from aurora_lab.emulator.controlplane.dsql.auth_tokens import ADMIN_USER, validate_auth_token
+from aurora_lab.emulator.controlplane.dsql.backend import BackendConnection
+from aurora_lab.emulator.controlplane.dsql.session import DsqlSession
+from aurora_lab.emulator.controlplane.dsql.transaction import (
+    MAX_TRANSACTION_SECONDS,
+    Transaction,
+    TransactionOutcome,
+)
+from aurora_lab.emulator.controlplane.pgwire.listener import PostgresListener
+from aurora_lab.emulator.controlplane.pgwire.login import request_auth_token, send_login_success
+from aurora_lab.emulator.controlplane.pgwire.messages import Channel, ClosedError, RefusedError
+from aurora_lab.emulator.dataplane.connections import Address
+
+MAX_CONNECTION_SECONDS = 3600.0
+"""In lab seconds (FACTS 10.13)."""
+INTERNAL_ERROR_MESSAGE = "The local Aurora region failed while it answered. Its log says why."
+MAX_OUTCOMES = 1000
+"""The number of transaction outcomes that are kept for each cluster."""
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterServer:
+    """The PostgreSQL server that a cluster's endpoint resolves to."""
+
+    address: Address
+    password: str
+    """The password of user `admin` on the server; no client ever sees it."""
+
+
+class DsqlRelay(PostgresListener):
+    """The listener for a Region's DSQL endpoints.
+
+    `resolve_host` returns the server for a host name, or raises RefusedError. `to_real_seconds` converts from lab
+    seconds. `all_relays` returns the relays of all Regions.
+    """
+
+    def __init__(
+        self,
+        certificate: Path,
+        key: Path,
+        region: str,
+        resolve_host: Callable[[str], ClusterServer],
+        to_real_seconds: Callable[[float], float],
+        *,
+        all_relays: Callable[[], Iterable[DsqlRelay]],
+    ) -> None:
+        self._region = region
+        self._resolve_host = resolve_host
+        self._to_real_seconds = to_real_seconds
+        self._all_relays = all_relays
+        self._lock = threading.Lock()
+        self._sessions: dict[bytes, tuple[BackendConnection, DsqlSession]] = {}
+        self._outcomes: dict[str, deque[TransactionOutcome]] = {}
+        super().__init__("dsql relay", certificate, key)
+
+    def transaction_outcomes(self, host: str) -> list[TransactionOutcome]:
+        """Return the outcomes of a cluster's latest transactions, oldest first."""
+        with self._lock:
+            return list(self._outcomes.get(host, ()))
+
+    def serve_client(self, channel: Channel, host: str, options: dict[str, str]) -> None:
+        """Authenticate a client, then relay its statements until it disconnects."""
+        user = options.pop("user", "")
+        try:
+            backend = self._authenticate_and_connect(channel, host, user, options)
+        except RefusedError as error:
+            channel.send_fatal_error(error)
+            return
+        with closing(backend):
+            self._run_session(channel, backend, host)
+
+    def _authenticate_and_connect(
+        self, channel: Channel, host: str, user: str, options: dict[str, str]
+    ) -> BackendConnection:
+        server = self._resolve_host(host)
+        validate_auth_token(request_auth_token(channel), host, self._region, user)
+        if user != ADMIN_USER:
+            raise RefusedError("28000", f'role "{user}" does not exist', "Connect as admin.")
+        if (database := options.pop("database", "postgres")) != "postgres":
+            raise RefusedError(
+                "3D000", f'database "{database}" does not exist', "A cluster has one: postgres."
+            )
+        return BackendConnection(server.address, user, server.password, options)
+
+    def _run_session(self, channel: Channel, backend: BackendConnection, host: str) -> None:
+        cancel_key = secrets.token_bytes(8)
+        send_login_success(channel, backend.parameters, cancel_key)
+        began = monotonic()
+        preempt_sessions = partial(self._preempt_sessions, backend.address)
+        transaction = Transaction(
+            backend, self._max_transaction_seconds, preempt_sessions, partial(self._record_outcome, host)
+        )
+        session = DsqlSession(channel, backend, transaction)
+        with self._lock:
+            self._sessions[cancel_key] = backend, session
+        try:
+            session.serve(lambda: began + self._to_real_seconds(MAX_CONNECTION_SECONDS))
+        except (ClosedError, OSError):
+            raise
+        except Exception:
+            channel.send_fatal_error(RefusedError("XX000", INTERNAL_ERROR_MESSAGE))
+            raise
+        finally:
+            with self._lock:
+                self._sessions.pop(cancel_key, None)
+
+    def _max_transaction_seconds(self) -> float:
+        """Return the transaction age limit in real seconds."""
+        return self._to_real_seconds(MAX_TRANSACTION_SECONDS)
+
+    def _preempt_sessions(self, address: Address, pids: Collection[int]) -> None:
+        for relay in self._all_relays():
+            with relay._lock:
+                sessions = list(relay._sessions.values())
+            for backend, session in sessions:
+                if backend.address == address and backend.pid in pids:
+                    session.preempt()
+
+    def _record_outcome(self, host: str, outcome: TransactionOutcome) -> None:
+        with self._lock:
+            self._outcomes.setdefault(host, deque(maxlen=MAX_OUTCOMES)).append(outcome)
+
+    def cancel_statement(self, key: bytes) -> None:
+        with self._lock:
+            entry = self._sessions.get(key)
+        if entry is not None:
+            entry[0].cancel()

@@ -1,0 +1,54 @@
+"""The `RequestRules` of the Aurora DSQL API, which say how each request parameter is treated."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import partial
+from typing import Any
+
+from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
+
+PRODUCT = "Aurora DSQL"
+AWS_OWNED_KEY = "AWS_OWNED_KMS_KEY"
+"""The reserved value for a key that AWS owns; every cluster here has it."""
+_KMS_KEY_REASON = (
+    f"its clusters have the key that AWS owns ({AWS_OWNED_KEY}), and their files are not encrypted"
+)
+_POLICY_REASON = "its clusters have no policies, and whoever has a token may connect"
+_METRICS_REASON = "it measures no single queries"
+_dsql_rules = partial(RequestRules, service="dsql")
+CREATE_CLUSTER_RULES = _dsql_rules(
+    "CreateCluster",
+    applied="source deletionProtectionEnabled tags clientToken multiRegionProperties recoveryPeriodInDays",
+    refused={
+        "kmsEncryptionKey": _KMS_KEY_REASON,
+        "policy": _POLICY_REASON,
+        "bypassPolicyLockoutSafetyCheck": _POLICY_REASON,
+        "metricGroups": _METRICS_REASON,
+    },
+)
+UPDATE_CLUSTER_RULES = _dsql_rules(
+    "UpdateCluster",
+    applied="identifier deletionProtectionEnabled clientToken multiRegionProperties recoveryPeriodInDays",
+    refused={
+        "kmsEncryptionKey": _KMS_KEY_REASON,
+        "metricGroups": _METRICS_REASON,
+    },
+)
+ALL_RULES = (
+    CREATE_CLUSTER_RULES,
+    UPDATE_CLUSTER_RULES,
+    _dsql_rules("DeleteCluster", applied="identifier clientToken"),
+    _dsql_rules("GetCluster", applied="identifier includeDeleted"),
+    _dsql_rules("ListClusters", applied="includeDeleted maxResults nextToken"),
+    _dsql_rules("ListStreams", applied="clusterIdentifier maxResults nextToken"),
+    _dsql_rules("ListTagsForResource", applied="resourceArn"),
+    _dsql_rules("TagResource", applied="resourceArn tags"),
+    _dsql_rules("UntagResource", applied="resourceArn tagKeys"),
+)
+"""The rules for each action of `DsqlProvider`."""
+
+
+def without_default_key(params: Mapping[str, Any]) -> dict[str, Any]:
+    """Return `params` without the default KMS key, which every cluster has anyway."""
+    return {name: value for name, value in params.items() if value != AWS_OWNED_KEY}

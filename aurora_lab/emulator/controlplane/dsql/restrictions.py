@@ -1,0 +1,164 @@
+"""Rejects unsupported statements, with DSQL's messages where known (FACTS 10.7, 10.12, 10.20 to 10.22)."""
+
+from __future__ import annotations
+
+import re
+
+from aurora_lab.emulator.controlplane.dsql.statements import Statement, StatementKind, split_statements
+from aurora_lab.emulator.controlplane.pgwire.messages import RefusedError
+
+FEATURE_NOT_SUPPORTED = "0A000"
+NOT_IMPLEMENTED_SUFFIX = "is not implemented by this local Aurora region."
+MIN_SEQUENCE_CACHE = 65536
+READ_ONLY_SCHEMAS = frozenset({"sys", "pg_catalog", "information_schema"})
+
+_UNSUPPORTED_STATEMENTS: tuple[tuple[str, ...], ...] = (
+    (r"truncate\b", "unsupported statement: Truncate", "Use DELETE FROM, at most 3,000 rows at a time."),
+    (
+        r"(savepoint|release|rollback( work| transaction)? to)\b",
+        "unsupported transaction statement: SAVEPOINT",
+        "Commit more often, or repeat the whole transaction.",
+    ),
+    (r"prepare transaction|(commit|rollback) prepared", "unsupported transaction statement: PREPARE"),
+    (r"(commit|rollback|end|abort)\b.*\band chain", "unsupported transaction statement: AND CHAIN"),
+    (r"create( global| local)? (temp|temporary) ", "TEMPORARY or TEMP table not supported for CREATE TABLE"),
+    (r"create unlogged ", "UNLOGGED table not supported for CREATE TABLE"),
+    (r"(create|alter) extension", "unsupported statement: CreateExtension"),
+    (r"create( or replace)?( constraint| event)? trigger", "CREATE TRIGGER not supported"),
+    (r"create( or replace)? procedure", f"CREATE PROCEDURE {NOT_IMPLEMENTED_SUFFIX}"),
+    (r"create( or replace)? rule", "CREATE RULE not supported"),
+    (r"do\b", f"DO with language plpgsql {NOT_IMPLEMENTED_SUFFIX}"),
+    (r"(create|alter) type", "CREATE TYPE not supported", "Use text with a CHECK constraint."),
+    (
+        r"create materialized|create table [^(]* as\b|select\b.* into\b",
+        "unsupported statement: CreateTableAs",
+        "CREATE TABLE first, then INSERT … SELECT.",
+    ),
+    (r"create (database|tablespace)", "CREATE DATABASE not supported", "A cluster has one: postgres."),
+    (r"drop database", "DROP DATABASE not supported", "A cluster has one: postgres."),
+    (r"(create|alter) policy|alter table .* row level security", "unsupported statement: CreatePolicy"),
+    (r"create table .* partition (by|of)\b", "PARTITION BY clause not supported"),
+    (
+        r"(create|alter) table .*(\[ (\d+ )?\]| array\b)",
+        "array column types not supported",
+        "Use jsonb, or a table.",
+    ),
+    (r"create table .* inherits \(", "INHERITS clause not supported"),
+    (r"create( unique)? index async .* using (?!btree)", "USING not supported for CREATE INDEX"),
+    (
+        r"create( unique)? index (?!async)",
+        "unsupported mode. please use CREATE INDEX ASYNC.",
+        "CREATE INDEX ASYNC returns a job_id; sys.jobs shows how far it is.",
+    ),
+    (r"(set|reset)( local| session)? (role|session authorization)\b", "unsupported statement: SetRole"),
+    (r"(listen|unlisten|notify)\b", "unsupported statement: Listen"),
+    (r"(vacuum|cluster|reindex|checkpoint)\b", "unsupported VACUUM statement", "DSQL needs none of them."),
+    (r"lock\b", "unsupported statement: Lock", "DSQL has no locks: conflicts show at COMMIT."),
+    (r"alter system\b", f"ALTER SYSTEM {NOT_IMPLEMENTED_SUFFIX}"),
+    (r"(create|alter|drop) statistics\b", f"CREATE STATISTICS {NOT_IMPLEMENTED_SUFFIX}"),
+    (r"(load|security|import|refresh|reassign)\b", "unsupported statement"),
+)
+"""Each entry has a pattern for the start of a statement, the error message, and an optional hint."""
+_BODY_QUOTES = re.compile(r"^[eE]?'|^\$\w*\$|'$|\$\w*\$$")
+_UNSUPPORTED_ISOLATION = re.compile(r"isolation level (read committed|read uncommitted|serializable)")
+_SET_DEFAULT_ISOLATION = re.compile(r"set .*default_transaction_isolation")
+_SERIAL_TYPES = frozenset({"serial", "bigserial", "smallserial", "serial4", "serial8", "serial2"})
+_CREATABLE_OBJECTS = "table index view recursive schema sequence function role domain"
+"""The object types that CREATE supports here."""
+_CACHE_CLAUSE = re.compile(r"cache (?:= )?(\d+)")
+
+
+def validate_statement(statement: Statement) -> None:
+    """Raise RefusedError if DSQL, or this relay, doesn't support the statement."""
+    text = " ".join(statement.words)
+    for pattern, message, *hint in _UNSUPPORTED_STATEMENTS:
+        if re.match(pattern, text):
+            raise RefusedError(FEATURE_NOT_SUPPORTED, message, *hint)
+    if level := _UNSUPPORTED_ISOLATION.search(text):
+        raise _isolation_level_error(level[1])
+    if (
+        _SET_DEFAULT_ISOLATION.match(text)
+        and statement.tokens[-1].value.strip("'").lower() != "repeatable read"
+    ):
+        raise _isolation_level_error(statement.tokens[-1].value.strip("'"))
+    if statement.kind is StatementKind.DEFINITION:
+        _validate_ddl(statement)
+    if statement.words[:1] == ("prepare",) and statement.kind in (StatementKind.WRITE, StatementKind.LOCK):
+        raise _not_implemented_error(
+            "PREPARE of a statement that writes", "Have the driver prepare it, or run it as it is."
+        )
+    for schema, *_ in (target for target in statement.written_tables if len(target) > 1):
+        if schema in READ_ONLY_SCHEMAS:
+            raise RefusedError("42501", f"permission denied for schema {schema}")
+
+
+def _validate_ddl(statement: Statement) -> None:
+    words = statement.words
+    if words[0] == "create":
+        object_type = next((word for word in words[1:] if word not in ("or", "replace", "unique")), "")
+        if object_type and object_type not in _CREATABLE_OBJECTS.split():
+            raise RefusedError(FEATURE_NOT_SUPPORTED, f"CREATE {object_type.upper()} not supported")
+    if (words[0] == "create" and "sequence" in words[:2]) or statement.has_phrase("as", "identity"):
+        _validate_sequence_cache(statement)
+    if words[0] == "create" and "table" in words[:3] and (serial_types := _SERIAL_TYPES.intersection(words)):
+        hint = "Use GENERATED BY DEFAULT AS IDENTITY (CACHE 1), or a UUID: gen_random_uuid()."
+        raise RefusedError("42704", f'type "{min(serial_types)}" does not exist', hint)
+    if "function" in words[:4] and words[0] == "create":
+        _validate_create_function(statement)
+
+
+def _validate_sequence_cache(statement: Statement) -> None:
+    """Raise RefusedError if a sequence's cache size is missing or not allowed (FACTS 10.20)."""
+    sizes = [int(size) for size in _CACHE_CLAUSE.findall(" ".join(statement.words))]
+    if not sizes:
+        feature = "IDENTITY" if statement.has_phrase("as", "identity") else "CREATE SEQUENCE"
+        raise RefusedError(
+            FEATURE_NOT_SUPPORTED,
+            f"{feature} is not supported without an explicit cache size. "
+            "please define CACHE greater than or equal to 65536 or equal to 1",
+            "CACHE 1 numbers without large gaps; CACHE 65536 is faster.",
+        )
+    for size in sizes:
+        if size != 1 and size < MIN_SEQUENCE_CACHE:
+            raise RefusedError(
+                "22023", f"CACHE ({size}) must be greater than or equal to {MIN_SEQUENCE_CACHE} or equal to 1"
+            )
+
+
+def _validate_create_function(statement: Statement) -> None:
+    if language := next(
+        (position for position, word in enumerate(statement.words) if word == "language"), None
+    ):
+        name = (
+            statement.tokens[language + 1].value.strip("'").lower()
+            if language + 1 < len(statement.tokens)
+            else ""
+        )
+        if name == "plpgsql":
+            raise _not_implemented_error(
+                "CREATE FUNCTION with language plpgsql", "Write it in SQL, or in your program."
+            )
+        if name != "sql":
+            raise RefusedError(FEATURE_NOT_SUPPORTED, f"CREATE FUNCTION with language {name} not supported")
+    bodies = [_BODY_QUOTES.sub("", token.value) for token in statement.tokens if token.kind == "string"]
+    body_statements = [candidate for body in bodies for candidate in split_statements(body)]
+    if statement.has_phrase("begin", "atomic"):
+        raise _not_implemented_error("BEGIN ATOMIC", "Write the body as a string: AS $$ SELECT … $$.")
+    if any(
+        candidate.kind in (StatementKind.WRITE, StatementKind.LOCK)
+        for candidate in [*body_statements, statement]
+    ):
+        raise _not_implemented_error("A function that writes", "Send its statements by themselves.")
+
+
+def _isolation_level_error(name: str) -> RefusedError:
+    return RefusedError(
+        FEATURE_NOT_SUPPORTED,
+        f"Unsupported isolation level: {name.upper()}",
+        "DSQL has one, snapshot isolation, which PostgreSQL calls REPEATABLE READ.",
+    )
+
+
+def _not_implemented_error(feature: str, hint: str) -> RefusedError:
+    """Return the error for a feature that DSQL has on AWS but not in this emulator."""
+    return RefusedError(FEATURE_NOT_SUPPORTED, f"{feature} {NOT_IMPLEMENTED_SUFFIX}", hint)

@@ -1,0 +1,38 @@
+"""The registry of engines. A new engine needs a package in `dataplane/`, an `Engine` subclass, and an entry here."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from aurora_lab.emulator.controlplane.engines.engine import Engine
+from aurora_lab.emulator.controlplane.engines.mysql import AuroraMySql
+from aurora_lab.emulator.controlplane.engines.postgresql import AuroraPostgreSql, RdsPostgreSql
+
+ENGINES: Final[Mapping[str, Engine]] = {
+    engine.name: engine
+    for engine in (
+        AuroraPostgreSql(),  # Keep this first, so that programs that pick the API's first version get PostgreSQL.
+        RdsPostgreSql(),
+        AuroraMySql(),
+    )
+}
+"""The engines by AWS's name."""
+AURORA_ENGINE_NAMES: Final = tuple(name for name, engine in ENGINES.items() if engine.is_aurora)
+
+
+def get_engine(document_or_version: str | Mapping[str, Any]) -> Engine:
+    """Return a document's engine, or the Aurora engine with this version. Their version numbers don't overlap."""
+    if isinstance(document_or_version, str):
+        return next(engine for engine in ENGINES.values() if engine.has_version(document_or_version))
+    return ENGINES[document_or_version["Engine"]]
+
+
+def engines_with_version(version: str) -> list[Engine]:
+    """Return the engines that have this version, Aurora first."""
+    return [engine for engine in ENGINES.values() if engine.has_version(version)]
+
+
+def get_engine_by_family(family: str) -> Engine:
+    """Return the engine of a parameter group family, such as `aurora-mysql8.4`."""
+    return ENGINES[family.rstrip("0123456789.")]

@@ -1,0 +1,288 @@
+"""The actions of Performance Insights (`aws pi`)."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from datetime import UTC, datetime
+from typing import Any
+
+from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
+from aurora_lab.emulator.controlplane.insights.db_load import (
+    DIMENSION_GROUPS,
+    STATISTICS,
+    SessionSample,
+    compute_load,
+    filter_sessions,
+    group_by_period,
+)
+from aurora_lab.emulator.controlplane.insights.sampler import SessionSampler
+from aurora_lab.emulator.controlplane.resources.documents import find_instance
+from aurora_lab.emulator.controlplane.state.component import Actions
+
+SERVICE = "pi"
+METRIC_DESCRIPTIONS = {
+    "db.load": "Sessions that are active, on average",
+    "db.sampledload": "Sessions that were active when the samples were taken, on average",
+}
+METRICS = tuple(METRIC_DESCRIPTIONS)
+"""Requests append one of STATISTICS to the name, as in `db.compute_load.avg`."""
+METRIC_TYPES = ("os", "db", "db.sql.stats", "db.sql_tokenized.stats")
+VALID_PERIOD_SECONDS = (1, 60, 300, 3600, 86400)
+MAX_DEFAULT_POINTS = 200
+"""The maximum number of points, if the request has no period."""
+MAX_POINTS = 86_400
+"""One point per second for a day."""
+DEFAULT_KEY_LIMIT = 10
+"""The number of a group's keys, if the request has no Limit."""
+
+
+class InsightsProvider(Actions):
+    """One method per action. Missing actions get a "not implemented" error."""
+
+    def get_resource_metrics(
+        self,
+        *,
+        ServiceType: str,
+        Identifier: str,
+        MetricQueries: Sequence[Mapping[str, Any]],
+        StartTime: datetime,
+        EndTime: datetime,
+        PeriodInSeconds: int | None = None,
+        PeriodAlignment: str = "END_TIME",
+    ) -> dict[str, Any]:
+        """Return the load over time, in total and for the top keys of a group."""
+        samples = self._require_samples(ServiceType, Identifier)
+        begin, end, period = _align_to_period(StartTime, EndTime, PeriodInSeconds)
+        metric_list = []
+        for query in MetricQueries:
+            metric, statistic = _parse_metric(query["Metric"], STATISTICS)
+            selected = filter_sessions(
+                _samples_between(samples, begin, end), _parse_filter(query.get("Filter"))
+            )
+            periods = group_by_period(selected, begin, period)
+            keys: list[tuple[str, ...]] = [()]
+            names, limit = _parse_group(query.get("GroupBy"))
+            if names:
+                keys += [key for key, _ in compute_load(selected, names, statistic).most_common(limit)]
+            series = {
+                number: {
+                    **compute_load(period_samples, (), statistic),
+                    **(compute_load(period_samples, names, statistic) if names else {}),
+                }
+                for number, period_samples in periods.items()
+            }
+            offset = period if PeriodAlignment == "END_TIME" else 0
+            metric_list += [
+                {
+                    "Key": {
+                        "Metric": f"{metric}.{statistic}",
+                        **({"Dimensions": dict(zip(names, key, strict=True))} if key else {}),
+                    },
+                    "DataPoints": [
+                        {
+                            "Timestamp": _to_datetime(begin + number * period + offset),
+                            **({"Value": float(series[number].get(key, 0.0))} if number in series else {}),
+                        }
+                        for number in range(int(end - begin) // period)
+                    ],
+                }
+                for key in keys
+            ]
+        return {
+            "AlignedStartTime": _to_datetime(begin),
+            "AlignedEndTime": _to_datetime(end),
+            "Identifier": Identifier,
+            "MetricList": metric_list,
+        }
+
+    def describe_dimension_keys(
+        self,
+        *,
+        ServiceType: str,
+        Identifier: str,
+        StartTime: datetime,
+        EndTime: datetime,
+        Metric: str,
+        GroupBy: Mapping[str, Any],
+        PartitionBy: Mapping[str, Any] | None = None,
+        Filter: Mapping[str, str] | None = None,
+        PeriodInSeconds: int | None = None,
+    ) -> dict[str, Any]:
+        """Return the load in a time range by the keys of a group, the largest first."""
+        _parse_metric(Metric)
+        begin, end, _ = _align_to_period(StartTime, EndTime, PeriodInSeconds)
+        selected = filter_sessions(
+            _samples_between(self._require_samples(ServiceType, Identifier), begin, end),
+            _parse_filter(Filter),
+        )
+        names, limit = _parse_group(GroupBy)
+        partition_names, partition_limit = _parse_group(PartitionBy)
+        partitions = (
+            [key for key, _ in compute_load(selected, partition_names).most_common(partition_limit)]
+            if partition_names
+            else []
+        )
+        partitioned_load = compute_load(selected, (*names, *partition_names))
+        keys = [
+            {
+                "Dimensions": dict(zip(names, key, strict=True)),
+                "Total": float(total),
+                **(
+                    {"Partitions": [float(partitioned_load[*key, *partition]) for partition in partitions]}
+                    if partition_names
+                    else {}
+                ),
+            }
+            for key, total in compute_load(selected, names).most_common(limit)
+        ]
+        partition_keys = [
+            {"Dimensions": dict(zip(partition_names, partition, strict=True))} for partition in partitions
+        ]
+        return {
+            "AlignedStartTime": _to_datetime(begin),
+            "AlignedEndTime": _to_datetime(end),
+            **({"PartitionKeys": partition_keys} if partition_names else {}),
+            "Keys": keys,
+        }
+
+    def get_dimension_key_details(
+        self,
+        *,
+        ServiceType: str,
+        Identifier: str,
+        Group: str,
+        GroupIdentifier: str,
+        RequestedDimensions: Sequence[str] | None = None,
+    ) -> dict[str, Any]:
+        if Group not in ("db.sql", "db.sql_tokenized"):
+            raise _invalid_argument_error(f"Group must be db.sql or db.sql_tokenized, not {Group}.")
+        statement = f"{Group}.statement"
+        if RequestedDimensions and set(RequestedDimensions) - {"statement", statement}:
+            raise _invalid_argument_error(f"RequestedDimensions can be {statement}.")
+        for sample in self._require_samples(ServiceType, Identifier):
+            for session in sample.sessions:
+                if session[f"{Group}.id"] == GroupIdentifier:
+                    detail = {"Value": session[statement], "Dimension": statement, "Status": "AVAILABLE"}
+                    return {"Dimensions": [detail]}
+        raise _invalid_argument_error(f"There is no {Group} with the ID {GroupIdentifier}.")
+
+    def list_available_resource_dimensions(
+        self, *, ServiceType: str, Identifier: str, Metrics: Sequence[str]
+    ) -> dict[str, Any]:
+        self._require_samples(ServiceType, Identifier)
+        groups = [
+            {"Group": group, "Dimensions": [{"Identifier": name} for name in names]}
+            for group, names in DIMENSION_GROUPS.items()
+        ]
+        return {
+            "MetricDimensions": [
+                {"Metric": _parse_metric(f"{name.removesuffix('.avg')}.avg")[0], "Groups": groups}
+                for name in Metrics
+            ]
+        }
+
+    def list_available_resource_metrics(
+        self, *, ServiceType: str, Identifier: str, MetricTypes: Sequence[str]
+    ) -> dict[str, Any]:
+        """List only the load metrics. The emulator has no counter metrics."""
+        self._require_samples(ServiceType, Identifier)
+        if unknown := set(MetricTypes) - set(METRIC_TYPES):
+            raise _invalid_argument_error(
+                f"MetricTypes can be {', '.join(METRIC_TYPES)}, not {', '.join(sorted(unknown))}."
+            )
+        metrics = [
+            {"Metric": name, "Description": text, "Unit": "Active Sessions"}
+            for name, text in METRIC_DESCRIPTIONS.items()
+        ]
+        return {"Metrics": metrics if "db" in MetricTypes else []}
+
+    def list_performance_analysis_reports(
+        self, *, ServiceType: str, Identifier: str, ListTags: bool = False
+    ) -> dict[str, Any]:
+        """Return an empty list. The emulator creates no reports."""
+        del ListTags
+        self._require_samples(ServiceType, Identifier)
+        return {"AnalysisReports": []}
+
+    def _require_samples(self, service: str, identifier: str) -> Sequence[SessionSample]:
+        if service != "RDS":
+            raise _invalid_argument_error(f"ServiceType must be RDS, not {service}.")
+        if (instance := find_instance(self.region.store, identifier)) is None:
+            raise _invalid_argument_error(
+                f"There is no DB instance with the resource ID {identifier} (DbiResourceId)."
+            )
+        if not instance.get("PerformanceInsightsEnabled"):
+            name = instance["DBInstanceIdentifier"]
+            raise _invalid_argument_error(
+                f"Performance Insights is not on for {name}: `aws rds modify-db-instance --db-instance-identifier "
+                f"{name} --enable-performance-insights`."
+            )
+        return tuple(self.region.component(SessionSampler).samples.get(identifier, ()))
+
+
+def _invalid_argument_error(message: str) -> AwsError:
+    return aws_error("InvalidArgumentException", message, SERVICE)
+
+
+def _parse_metric(name: str, statistics: Sequence[str] = ("avg",)) -> tuple[str, str]:
+    metric, _, statistic = name.rpartition(".")
+    if metric not in METRICS or statistic not in statistics:
+        valid = ", ".join(
+            f"{valid_metric}.{valid_statistic}" for valid_metric in METRICS for valid_statistic in statistics
+        )
+        raise _invalid_argument_error(f"Unknown metric {name}. Valid metrics: {valid}.")
+    return metric, statistic
+
+
+def _parse_group(group_by: Mapping[str, Any] | None) -> tuple[tuple[str, ...], int]:
+    """Return a group's dimensions, and the number of keys to return."""
+    if group_by is None:
+        return (), 0
+    group = group_by["Group"]
+    if group not in DIMENSION_GROUPS:
+        raise _invalid_argument_error(f"Unknown group {group}. Valid groups: {', '.join(DIMENSION_GROUPS)}.")
+    names = tuple(group_by.get("Dimensions") or DIMENSION_GROUPS[group])
+    if unknown := set(names) - set(DIMENSION_GROUPS[group]):
+        raise _invalid_argument_error(f"Group {group} has no {', '.join(sorted(unknown))}.")
+    return names, group_by.get("Limit") or DEFAULT_KEY_LIMIT
+
+
+def _parse_filter(requested: Mapping[str, str] | None) -> Mapping[str, str]:
+    valid = {name for names in DIMENSION_GROUPS.values() for name in names}
+    if unknown := set(requested or ()) - valid:
+        raise _invalid_argument_error(f"There is no dimension {', '.join(sorted(unknown))} to filter by.")
+    return requested or {}
+
+
+def _align_to_period(start: datetime, end: datetime, period: int | None) -> tuple[float, float, int]:
+    """Return the start and end, extended to whole periods, and the period."""
+    begin, until = start.timestamp(), end.timestamp()
+    if begin >= until:
+        raise _invalid_argument_error("StartTime must be earlier than EndTime.")
+    if period is None:
+        period = next(
+            (
+                candidate
+                for candidate in VALID_PERIOD_SECONDS
+                if (until - begin) / candidate <= MAX_DEFAULT_POINTS
+            ),
+            VALID_PERIOD_SECONDS[-1],
+        )
+    if period not in VALID_PERIOD_SECONDS:
+        raise _invalid_argument_error(
+            f"PeriodInSeconds must be one of {', '.join(map(str, VALID_PERIOD_SECONDS))}, not {period}."
+        )
+    if (until - begin) / period > MAX_POINTS:
+        raise _invalid_argument_error(
+            f"That would be more than {MAX_POINTS:,} points: ask for a longer PeriodInSeconds."
+        )
+    return math.floor(begin / period) * period, math.ceil(until / period) * period, period
+
+
+def _samples_between(samples: Sequence[SessionSample], begin: float, end: float) -> list[SessionSample]:
+    return [sample for sample in samples if begin <= sample.at < end]
+
+
+def _to_datetime(at: float) -> datetime:
+    return datetime.fromtimestamp(at, UTC)

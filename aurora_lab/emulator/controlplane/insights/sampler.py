@@ -1,0 +1,67 @@
+"""Samples the active sessions every second on instances that have Performance Insights enabled."""
+
+from __future__ import annotations
+
+import time
+from collections import deque
+
+from aurora_lab.emulator.controlplane.controllers.registry import instance_controller
+from aurora_lab.emulator.controlplane.engines.registry import get_engine
+from aurora_lab.emulator.controlplane.insights.db_load import SessionSample, session_dimensions
+from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Instance, active_server_id
+from aurora_lab.emulator.controlplane.state.auto_pause import pause_state
+from aurora_lab.emulator.controlplane.state.component import ReconcilingComponent
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.dataplane.types import ClusterError
+
+SAMPLE_INTERVAL_SECONDS = 1.0
+RETRY_SECONDS = 5.0
+QUERY_TIMEOUT_SECONDS = 1.0
+MAX_SAMPLES_PER_INSTANCE = 7200
+"""Two hours of samples."""
+
+
+class SessionSampler(ReconcilingComponent):
+    """Collects `samples` by instance resource id. They are lost when the region's process ends."""
+
+    def __init__(self, region: RegionState) -> None:
+        super().__init__(region, "performance insights", RETRY_SECONDS)
+        self.samples: dict[str, deque[SessionSample]] = {}
+        self._sleeping = True
+
+    def wake_if_sleeping(self) -> None:
+        """Start sampling, because an instance has Performance Insights enabled."""
+        if self._sleeping:  # Waking a running sampler would add an extra sample.
+            self.wake()
+
+    def reconcile(self) -> float | None:
+        started_at, self._sleeping = time.monotonic(), True
+        enabled = [
+            item
+            for item in self.region.store.view(INSTANCE).values()
+            if item.get("PerformanceInsightsEnabled")
+        ]
+        resource_ids, self._sleeping = {item["DbiResourceId"] for item in enabled}, not enabled
+        for removed in self.samples.keys() - resource_ids:
+            del self.samples[removed]
+        for item in enabled:
+            if item["DBInstanceStatus"] == "available" and pause_state(item) is None:
+                self._sample_instance(item)
+        return max(0.1, SAMPLE_INTERVAL_SECONDS - (time.monotonic() - started_at)) if enabled else None
+
+    def _sample_instance(self, instance: Instance) -> None:
+        plane = instance_controller(self.region, instance).plane
+        engine = get_engine(instance)
+        try:
+            rows = plane.servers.sessions.query(
+                active_server_id(instance).lower(),
+                engine.active_sessions_query,
+                seconds=QUERY_TIMEOUT_SECONDS,
+            )
+        except ClusterError:
+            return  # The server is stopping or frozen, so skip this sample.
+        rows = [engine.wait_event_names.get(row[:2], row[:2]) + row[2:] for row in rows]
+        history = self.samples.setdefault(instance["DbiResourceId"], deque(maxlen=MAX_SAMPLES_PER_INSTANCE))
+        history.append(
+            SessionSample(time.time(), tuple(session_dimensions(tuple(map(str, row))) for row in rows))
+        )

@@ -1,0 +1,135 @@
+"""The region's state for the live map, which polls several times a second.
+
+A request is cheap, and a hung server doesn't block it. Documents and DNS records are current. Values from servers
+(LSNs, lag, storage nodes) come from a background thread that the previous request started. So they are one request
+old, or older if a server hangs. Without requests, nothing is measured.
+"""
+
+from __future__ import annotations
+
+import logging
+import threading
+from time import monotonic
+from typing import TYPE_CHECKING, Any
+
+from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, get_cluster_controller
+from aurora_lab.emulator.controlplane.clusters.replica_lag import get_replica_lag_ms
+from aurora_lab.emulator.controlplane.controllers.controller import Controller
+from aurora_lab.emulator.controlplane.controllers.registry import instance_controller
+from aurora_lab.emulator.controlplane.lab_api.status import (
+    format_server_metrics,
+    summarize_clusters,
+    summarize_rds_instances,
+)
+from aurora_lab.emulator.controlplane.resources.documents import CLUSTER, INSTANCE, instance_server_ports
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.dataplane.quorum_commit import VolumeStatus
+from aurora_lab.emulator.dataplane.types import ClusterError, Measurement
+from aurora_lab.emulator.runtime.base import ToolError
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+
+log = logging.getLogger(__name__)
+
+MAX_EVENTS = 8
+MAX_CONNECTIONS = 5
+MIN_REFRESH_INTERVAL_SECONDS = 0.2
+STALE_AFTER_SECONDS = 1.0
+"""After this long without a request, the next one waits for new measurements, so that it has current values."""
+REFRESH_TIMEOUT_SECONDS = 1.0
+"""The wait for new measurements is limited, because a server may hang."""
+
+
+class LiveView:
+    """Builds the responses to `GET /_lab/live`. It is thread-safe."""
+
+    def __init__(self, region: RegionState) -> None:
+        self._region = region
+        self._lock = threading.Lock()
+        self._thread: threading.Thread | None = None
+        self._last_request_at = self._last_refresh_at = float("-inf")
+        self._servers: dict[str, Measurement] = {}
+        self._volumes: dict[str, VolumeStatus | None] = {}
+
+    def snapshot(self) -> dict[str, Any]:
+        """Return clusters and RDS instances as `LabApi.status` does, without memory use, plus the latest events."""
+        region = self._region
+        self._refresh_if_due()
+        cached = _CachedMetrics(self._servers, self._volumes, region.router.statistics().open)
+        return {
+            "region": region.name,
+            "runtime": region.runtime.name,
+            "scale": region.clock.scale,
+            "replica_lag_ms": get_replica_lag_ms(region),
+            "clusters": summarize_clusters(region, cached),
+            "databases": summarize_rds_instances(region, cached),
+            "events": region.store.last_events(MAX_EVENTS),
+            # Omit connections to deleted clusters, which the map doesn't show.
+            "connections": region.connection_log.recent_connections(
+                MAX_CONNECTIONS, lambda name: region.dns_zone.find_record(name) is not None
+            ),
+        }
+
+    def _refresh_if_due(self) -> None:
+        """Start measuring in the background if that is due. Wait briefly for the result if the values are stale."""
+        with self._lock:
+            now = monotonic()
+            is_stale = now - self._last_request_at > STALE_AFTER_SECONDS
+            self._last_request_at = now
+            is_refreshing = self._thread is not None and self._thread.is_alive()
+            if not is_refreshing and now - self._last_refresh_at > MIN_REFRESH_INTERVAL_SECONDS:
+                self._last_refresh_at = now
+                self._thread = threading.Thread(target=self._measure_all, name="live map", daemon=True)
+                self._thread.start()
+            thread = self._thread
+        if is_stale and thread is not None:
+            thread.join(REFRESH_TIMEOUT_SECONDS)
+
+    def _measure_all(self) -> None:
+        servers: dict[str, Measurement] = {}
+        volumes: dict[str, VolumeStatus | None] = {}
+        try:
+            for cluster in self._region.store.view(CLUSTER).values():
+                controller = get_cluster_controller(self._region, cluster)
+                volumes[controller.resource_id] = controller.plane.volume_monitor.status(with_memory=False)
+            for instance in self._region.store.view(INSTANCE).values():
+                for resource in instance_server_ports(instance):
+                    self._measure_server(instance_controller(self._region, instance), resource, servers)
+        except Exception:
+            # A cluster is being created or deleted. The next request measures again.
+            log.debug("measuring for the live map failed", exc_info=True)
+        else:
+            self._servers, self._volumes = servers, volumes
+
+    def _measure_server(
+        self, controller: Controller[Any], resource: str, servers: dict[str, Measurement]
+    ) -> None:
+        if resource not in controller.serving_servers() or not controller.plane.is_running(resource):
+            return
+        try:
+            servers[resource] = controller.plane.measure(resource, brief=True)
+        except (ClusterError, ToolError):
+            return
+
+
+class _CachedMetrics:
+    """A `MetricsSource` with the previous measurements. Connection counts come from the router."""
+
+    def __init__(
+        self,
+        servers: Mapping[str, Measurement],
+        volumes: Mapping[str, VolumeStatus | None],
+        open_connections: Mapping[str, int],
+    ) -> None:
+        self._servers, self._volumes, self._open_connections = servers, volumes, open_connections
+
+    def server_metrics(
+        self, controller: Controller[Any], resource: str, identifier: str, running: bool, _frozen: bool
+    ) -> dict[str, Any]:
+        measurement = self._servers.get(resource) or controller.measurements.get(resource)
+        return format_server_metrics(measurement, running, self._open_connections.get(identifier, 0))
+
+    def volume_status(self, controller: ClusterController) -> VolumeStatus | None:
+        return self._volumes.get(controller.resource_id)

@@ -1,0 +1,62 @@
+"""The documents of event subscriptions, and the matching of events against them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+from aurora_lab.emulator.controlplane.resources.shapes import EventSubscription
+from aurora_lab.emulator.controlplane.state.events import (
+    CLUSTER_SNAPSHOT_SOURCE,
+    CLUSTER_SOURCE,
+    EVENT_CATEGORIES,
+    INSTANCE_SNAPSHOT_SOURCE,
+    INSTANCE_SOURCE,
+    PARAMETER_GROUP_SOURCE,
+)
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import Document, Kind
+
+SNS_TOPIC: Final = Kind[Document]("SnsTopic")
+"""Stored by ARN."""
+EVENT_RULE: Final = Kind[Document]("EventRule")
+KIND_BY_SOURCE_TYPE: Final[Mapping[str, Kind[Any]]] = {
+    CLUSTER_SOURCE: Kind("DBCluster"),
+    INSTANCE_SOURCE: Kind("DBInstance"),
+    CLUSTER_SNAPSHOT_SOURCE: Kind("DBClusterSnapshot"),
+    INSTANCE_SNAPSHOT_SOURCE: Kind("DBSnapshot"),
+    PARAMETER_GROUP_SOURCE: Kind("DBParameterGroup"),
+    "db-proxy": Kind("DBProxy"),
+    "blue-green-deployment": Kind("BlueGreenDeployment"),
+}
+"""The document kind of each source type. The emulator has no resources of the other types."""
+SOURCE_TYPES: Final = (*EVENT_CATEGORIES, "zero-etl", "custom-engine-version")
+"""API `CreateEventSubscription.SourceType`."""
+
+
+def event_categories(source_type: str | None) -> set[str]:
+    """Return the event categories of a source type, or of all types for None."""
+    return {
+        category
+        for source, categories in EVENT_CATEGORIES.items()
+        if source_type in (None, source)
+        for category in categories
+    }
+
+
+def matches_event(subscription: EventSubscription, event: Document) -> bool:
+    """Return whether a subscription matches an event. An unset criterion matches every event."""
+    categories: Sequence[str] = subscription["EventCategoriesList"]
+    return bool(
+        subscription["Enabled"]
+        and subscription["SourceType"] in (None, event["SourceType"])
+        and (not subscription["SourceIdsList"] or event["SourceIdentifier"] in subscription["SourceIdsList"])
+        and (not categories or set(categories) & set(event["EventCategories"]))
+    )
+
+
+def format_subscription(region: RegionState, subscription: EventSubscription, status: str = "") -> Document:
+    """Return the subscription as the API describes it. Pass `status` while it is being changed."""
+    topic_exists = region.store.get(SNS_TOPIC, subscription["SnsTopicArn"]) is not None
+    fields = {name: value for name, value in subscription.items() if value is not None}
+    return {**fields, "Status": status or ("active" if topic_exists else "topic-not-exist")}

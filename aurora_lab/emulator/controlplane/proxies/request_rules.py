@@ -1,0 +1,60 @@
+"""The `RequestRules` of RDS Proxy's actions, which say how each request parameter is treated."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
+
+PRODUCT = "RDS Proxy"
+_AUTH_SCHEME_REASON = (
+    "the proxy itself signs in with a secret here: give Auth, with IAMAuth REQUIRED for clients with tokens"
+)
+_NETWORK_TYPE_REASON = "every endpoint leads to this machine alone, by IPv4"
+DEFAULT_PARAMS = {
+    "DefaultAuthScheme": "NONE",
+    "EndpointNetworkType": "IPV4",
+    "TargetConnectionNetworkType": "IPV4",
+}
+"""Values that change nothing. They are accepted because Terraform sends back what it has read."""
+CREATE_PROXY_RULES = RequestRules(
+    "CreateDBProxy",
+    applied="Auth DBProxyName EngineFamily IdleClientTimeout RequireTLS VpcSecurityGroupIds",
+    # Every pinned session is logged, even without debug logging.
+    recorded="DebugLogging RoleArn Tags VpcSubnetIds",
+    refused={
+        "DefaultAuthScheme": _AUTH_SCHEME_REASON,
+        "EndpointNetworkType": _NETWORK_TYPE_REASON,
+        "TargetConnectionNetworkType": _NETWORK_TYPE_REASON,
+    },
+)
+MODIFY_PROXY_RULES = RequestRules(
+    "ModifyDBProxy",
+    applied="Auth DBProxyName IdleClientTimeout NewDBProxyName RequireTLS SecurityGroups",
+    recorded="DebugLogging RoleArn",
+    refused={"DefaultAuthScheme": _AUTH_SCHEME_REASON},
+)
+CREATE_ENDPOINT_RULES = RequestRules(
+    "CreateDBProxyEndpoint",
+    applied="DBProxyEndpointName DBProxyName TargetRole VpcSecurityGroupIds",
+    recorded="Tags VpcSubnetIds",
+    refused={"EndpointNetworkType": _NETWORK_TYPE_REASON},
+)
+MODIFY_ENDPOINT_RULES = RequestRules(
+    "ModifyDBProxyEndpoint", applied="DBProxyEndpointName NewDBProxyEndpointName VpcSecurityGroupIds"
+)
+MODIFY_TARGET_GROUP_RULES = RequestRules(
+    "ModifyDBProxyTargetGroup",
+    applied="ConnectionPoolConfig DBProxyName TargetGroupName",
+    refused={"NewName": "a proxy's one target group is called default"},
+)
+
+
+def without_default_params(params: Mapping[str, Any]) -> dict[str, Any]:
+    """Return `params` without those that have their value from `DEFAULT_PARAMS`."""
+    return {
+        name: value
+        for name, value in params.items()
+        if name not in DEFAULT_PARAMS or value != DEFAULT_PARAMS[name]
+    }

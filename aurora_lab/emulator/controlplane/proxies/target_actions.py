@@ -1,0 +1,237 @@
+"""The RDS API actions on a proxy's target group and targets. Target health is checked on request."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from typing import Any
+
+from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.clusters.documents import get_cluster
+from aurora_lab.emulator.controlplane.clusters.instance_actions import get_instance
+from aurora_lab.emulator.controlplane.engines.registry import get_engine
+from aurora_lab.emulator.controlplane.pgwire.login import open_session
+from aurora_lab.emulator.controlplane.pgwire.messages import ClosedError, RefusedError
+from aurora_lab.emulator.controlplane.proxies.controller import ProxyController
+from aurora_lab.emulator.controlplane.proxies.documents import (
+    describe_target_group,
+    find_proxy,
+    find_proxy_targets,
+    merge_pool_config,
+    put_proxy,
+    validate_target_group_name,
+)
+from aurora_lab.emulator.controlplane.resources.documents import (
+    Cluster,
+    Instance,
+    Proxy,
+    is_rds_instance,
+    resource_id,
+)
+from aurora_lab.emulator.controlplane.secrets_manager import (
+    InvalidSecretError,
+    SecretNotFoundError,
+    read_secret_credentials,
+)
+from aurora_lab.emulator.controlplane.security_groups.rules import (
+    instance_blocked_reason,
+    proxy_traffic_source,
+)
+from aurora_lab.emulator.controlplane.state.auto_pause import pause_state
+from aurora_lab.emulator.controlplane.state.common import invalid_parameter_combination, reject_filters
+from aurora_lab.emulator.controlplane.state.component import Actions
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+
+TRACKED_CLUSTER = "TRACKED_CLUSTER"
+AUTH_SQLSTATE_CLASS = "28"
+"""The first two characters of the SQLSTATE of every rejected login."""
+NO_CREDENTIALS_MESSAGE = "Proxy does not have any registered credentials"
+
+
+class ProxyTargetActions(Actions):
+    def register_db_proxy_targets(
+        self,
+        *,
+        DBProxyName: str,
+        TargetGroupName: str | None = None,
+        DBInstanceIdentifiers: Sequence[str] | None = None,
+        DBClusterIdentifiers: Sequence[str] | None = None,
+    ) -> dict[str, Any]:
+        """Register one cluster or DB instance as a proxy's target."""
+        region = self.region
+        validate_target_group_name(TargetGroupName)
+        identifiers = [*(DBInstanceIdentifiers or ()), *(DBClusterIdentifiers or ())]
+        if len(identifiers) != 1:
+            raise invalid_parameter_combination("Specify one DB cluster, or one DB instance.")
+        with region.store.transaction():
+            proxy = find_proxy(region, DBProxyName)
+            target = (
+                get_cluster(region, identifiers[0])
+                if DBClusterIdentifiers
+                else _require_rds_instance(region, identifiers[0])
+            )
+            get_engine(target).require_feature("RDS Proxy")
+            if proxy["_lab"]["target"] is not None:
+                raise aws_error(
+                    "DBProxyTargetAlreadyRegisteredFault",
+                    f"DBProxy {proxy['DBProxyName']} has a target already: deregister it first.",
+                )
+            proxy["_lab"]["target"] = resource_id(target)
+            put_proxy(region, proxy)
+        region.component(ProxyController).notify_changed()
+        targets = describe_targets(region, proxy)
+        if DBClusterIdentifiers:
+            # The cluster comes first, because Terraform identifies the registration by the first target.
+            tracked = {
+                **describe_tracked_cluster(get_cluster(region, identifiers[0])),
+                "TargetHealth": {"State": "REGISTERING"},
+            }
+            targets = [tracked, *(item for item in targets if item["Type"] != TRACKED_CLUSTER)]
+        return {"DBProxyTargets": targets}
+
+    def deregister_db_proxy_targets(
+        self,
+        *,
+        DBProxyName: str,
+        TargetGroupName: str | None = None,
+        DBInstanceIdentifiers: Sequence[str] | None = None,
+        DBClusterIdentifiers: Sequence[str] | None = None,
+    ) -> dict[str, Any]:
+        """Remove a proxy's target."""
+        region = self.region
+        validate_target_group_name(TargetGroupName)
+        with region.store.transaction():
+            proxy = find_proxy(region, DBProxyName)
+            for name in (*(DBInstanceIdentifiers or ()), *(DBClusterIdentifiers or ())):
+                target = (
+                    get_cluster(region, name) if DBClusterIdentifiers else _require_rds_instance(region, name)
+                )
+                resource = resource_id(target)
+                if proxy["_lab"]["target"] != resource:
+                    raise aws_error("DBProxyTargetNotFoundFault", f"DBProxyTarget {name} not found.")
+            proxy["_lab"]["target"] = None
+            put_proxy(region, proxy)
+        region.component(ProxyController).notify_changed()
+        return {}
+
+    def describe_db_proxy_targets(
+        self, *, DBProxyName: str, TargetGroupName: str | None = None, Filters: Any = None
+    ) -> dict[str, Any]:
+        """List a proxy's target instances with their roles and health, and their cluster."""
+        reject_filters(Filters)
+        validate_target_group_name(TargetGroupName)
+        return {"Targets": describe_targets(self.region, find_proxy(self.region, DBProxyName))}
+
+    def describe_db_proxy_target_groups(
+        self, *, DBProxyName: str, TargetGroupName: str | None = None, Filters: Any = None
+    ) -> dict[str, Any]:
+        reject_filters(Filters)
+        validate_target_group_name(TargetGroupName)
+        return {"TargetGroups": [describe_target_group(self.region, find_proxy(self.region, DBProxyName))]}
+
+    def modify_db_proxy_target_group(
+        self, *, DBProxyName: str, TargetGroupName: str, ConnectionPoolConfig: dict[str, Any] | None = None
+    ) -> dict[str, Any]:
+        """Change how many connections a proxy has, and how long clients wait for one."""
+        region = self.region
+        validate_target_group_name(TargetGroupName)
+        with region.store.transaction():
+            proxy = find_proxy(region, DBProxyName)
+            lab_fields = proxy["_lab"]
+            lab_fields["pool"] = merge_pool_config(lab_fields["pool"], ConnectionPoolConfig or {})
+            put_proxy(region, proxy)
+        region.component(ProxyController).notify_changed()
+        return {"DBProxyTargetGroup": describe_target_group(region, proxy)}
+
+
+def _require_rds_instance(region: RegionState, name: str) -> Instance:
+    instance = get_instance(region, name)
+    if not is_rds_instance(instance):
+        raise aws_error(
+            "InvalidDBInstanceStateFault", f"DBInstance {name} belongs to a DB cluster: register the cluster."
+        )
+    return instance
+
+
+def describe_targets(region: RegionState, proxy: Proxy) -> list[dict[str, Any]]:
+    """Return a proxy's target instances with their health, followed by their cluster, if they have one."""
+    cluster, instances = find_proxy_targets(region, proxy)
+    login_failure, targets = _find_login_failure(region, proxy), []
+    for instance in instances:
+        is_writer = cluster is None or cluster["_lab"]["writer"] == instance["DBInstanceIdentifier"]
+        target = {
+            "Endpoint": instance["Endpoint"]["Address"],
+            "RdsResourceId": instance["DBInstanceIdentifier"],
+            "Port": instance["Endpoint"]["Port"],
+            "Type": "RDS_INSTANCE",
+            "Role": "READ_WRITE" if is_writer else "READ_ONLY",
+            "TargetHealth": _target_health(region, proxy, instance, login_failure),
+        }
+        targets.append(
+            target if cluster is None else {**target, "TrackedClusterId": cluster["DBClusterIdentifier"]}
+        )
+    return targets if cluster is None else [*targets, describe_tracked_cluster(cluster)]
+
+
+def describe_tracked_cluster(cluster: Cluster) -> dict[str, Any]:
+    """Return a cluster as a DBProxyTarget. It has no TargetHealth; only its instances do."""
+    return {"RdsResourceId": cluster["DBClusterIdentifier"], "Port": cluster["Port"], "Type": TRACKED_CLUSTER}
+
+
+def _target_health(
+    region: RegionState, proxy: Proxy, instance: Instance, login_failure: dict[str, str]
+) -> dict[str, str]:
+    if proxy["Status"] == "creating":
+        return {"State": "REGISTERING", "Reason": "PENDING_PROXY_CAPACITY"}
+    blocked = instance_blocked_reason(region, instance, proxy_traffic_source(proxy))
+    if instance["DBInstanceStatus"] == "available" and not blocked:
+        return {"State": "UNAVAILABLE", **login_failure} if login_failure else {"State": "AVAILABLE"}
+    description = (
+        blocked or f"DB instance {instance['DBInstanceIdentifier']} is {instance['DBInstanceStatus']}."
+    )
+    return {"State": "UNAVAILABLE", "Reason": "UNREACHABLE", "Description": description}
+
+
+def _find_login_failure(region: RegionState, proxy: Proxy) -> dict[str, str]:
+    """Return the `TargetHealth` fields that say why the proxy can't log in, or {} if any of its secrets works.
+
+    Only the writer is tried, because all instances have the same roles and passwords.
+    """
+    logins = list(_read_credentials(region, proxy))
+    if not logins:
+        return {"Reason": "AUTH_FAILURE", "Description": NO_CREDENTIALS_MESSAGE}
+    cluster, instances = find_proxy_targets(region, proxy)
+    writer = cluster["_lab"]["writer"] if cluster is not None else None
+    instance = next(
+        (instance for instance in instances if writer in (None, instance["DBInstanceIdentifier"])), None
+    )
+    failure: dict[str, str] = {}
+    if instance is None or instance["DBInstanceStatus"] != "available" or pause_state(instance) is not None:
+        return failure
+    for user, password in logins:
+        failure = _try_login(("127.0.0.1", instance["_lab"]["port"]), user, password)
+        if not failure:
+            break
+    return failure
+
+
+def _read_credentials(region: RegionState, proxy: Proxy) -> Iterator[tuple[str, str]]:
+    for auth in proxy["Auth"]:
+        with suppress(SecretNotFoundError, InvalidSecretError):
+            yield read_secret_credentials(region, auth["SecretArn"])
+
+
+def _try_login(address: tuple[str, int], user: str, password: str) -> dict[str, str]:
+    """Return the `TargetHealth` fields that say why this login fails, or {} if it succeeds."""
+    try:
+        channel, _ = open_session(address, {"user": user, "database": "postgres"}, password)
+    except RefusedError as refusal:
+        reason = "AUTH_FAILURE" if refusal.sqlstate.startswith(AUTH_SQLSTATE_CLASS) else "CONNECTION_FAILED"
+        return {"Reason": reason, "Description": refusal.message}
+    except (ClosedError, OSError) as error:
+        return {
+            "Reason": "CONNECTION_FAILED",
+            "Description": str(error) or "The database closed the connection.",
+        }
+    channel.connection.close()
+    return {}

@@ -1,0 +1,92 @@
+"""DescribeDBInstanceAutomatedBackups: an RDS instance's continuous backup, which is deleted with it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from datetime import UTC, datetime
+from typing import Any, Final
+
+from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.metadata.subnets import resource_vpc_id
+from aurora_lab.emulator.controlplane.rds_instances.controller import restorable_window
+from aurora_lab.emulator.controlplane.rds_instances.documents import add_response_fields
+from aurora_lab.emulator.controlplane.rds_instances.snapshots import SNAPSHOT_INSTANCE_FIELDS
+from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Instance, is_rds_instance
+from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
+from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
+from aurora_lab.emulator.controlplane.state.common import Filters, apply_filters
+from aurora_lab.emulator.controlplane.state.component import Actions
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import Document, pick_fields
+
+BACKUP_FIELDS = (
+    *SNAPSHOT_INSTANCE_FIELDS,
+    "BackupRetentionPeriod",
+    "BackupTarget",
+    "DBInstanceArn",
+    "DedicatedLogVolume",
+)
+BACKUP_FILTERS: Final[dict[str, Callable[[Document], Any]]] = {
+    "status": lambda item: item["Status"],
+    "db-instance-id": lambda item: [item["DBInstanceIdentifier"], item["DBInstanceArn"]],
+    "dbi-resource-id": lambda item: [item["DbiResourceId"], item["DBInstanceAutomatedBackupsArn"]],
+}
+
+
+class AutomatedBackupActions(Actions):
+    def describe_db_instance_automated_backups(
+        self,
+        *,
+        DbiResourceId: str | None = None,
+        DBInstanceIdentifier: str | None = None,
+        DBInstanceAutomatedBackupsArn: str | None = None,
+        Filters: Filters | None = None,
+    ) -> Document:
+        """List the backups of all instances, or of one. Raises DBInstanceAutomatedBackupNotFoundFault."""
+        region = self.region
+        backups = [
+            _format_automated_backup(region, item)
+            for item in region.store.all(INSTANCE)
+            if is_rds_instance(item) and item["BackupRetentionPeriod"]
+        ]
+        for field, value in (
+            ("DbiResourceId", DbiResourceId),
+            (
+                "DBInstanceIdentifier",
+                resolve_resource_name(region, "db", DBInstanceIdentifier) if DBInstanceIdentifier else None,
+            ),
+            ("DBInstanceAutomatedBackupsArn", DBInstanceAutomatedBackupsArn),
+        ):
+            if value is not None:
+                backups = [item for item in backups if item[field].lower() == value.lower()]
+        requested = DbiResourceId or DBInstanceIdentifier or DBInstanceAutomatedBackupsArn
+        if requested is not None and not backups:
+            raise aws_error(
+                "DBInstanceAutomatedBackupNotFoundFault", f"DBInstanceAutomatedBackup {requested} not found."
+            )
+        return {"DBInstanceAutomatedBackups": apply_filters(backups, Filters, BACKUP_FILTERS)}
+
+
+def _format_automated_backup(region: RegionState, instance: Instance) -> Document:
+    instance_fields = add_response_fields(region, instance)
+    window = restorable_window(region, instance)
+    response: dict[str, Any] = pick_fields(instance_fields, BACKUP_FIELDS)
+    response |= {
+        "DBInstanceAutomatedBackupsArn": region.arn(
+            "auto-backup", f"ab-{instance['DbiResourceId'].lower().removeprefix('db-')}"
+        ),
+        "Encrypted": instance_fields["StorageEncrypted"],
+        "OptionGroupName": instance_fields["OptionGroupMemberships"][0]["OptionGroupName"],
+        "Port": instance["Endpoint"]["Port"],
+        "Region": region.name,
+        "Status": "creating" if window is None else "active",
+        "VpcId": resource_vpc_id(region, instance),
+    }
+    if window is not None:
+        # The API truncates times to milliseconds, and the truncated earliest time must still be restorable.
+        earliest = window[0] + 0.001
+        first, last = (
+            iso_timestamp(datetime.fromtimestamp(max(boundary, earliest), UTC)) for boundary in window
+        )
+        response["RestoreWindow"] = {"EarliestTime": first, "LatestTime": last}
+    return response

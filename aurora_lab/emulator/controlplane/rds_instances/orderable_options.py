@@ -1,0 +1,61 @@
+"""The instance classes and storage types that can be ordered for RDS for PostgreSQL."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import product
+
+from aurora_lab.emulator.controlplane.clusters.instance_actions import get_instance
+from aurora_lab.emulator.controlplane.engines.engine import Engine
+from aurora_lab.emulator.controlplane.metadata.instance_classes import RDS_CLASSES, OrderableActions
+from aurora_lab.emulator.controlplane.rds_instances.storage import (
+    MAX_IOPS_PER_GIB,
+    MIN_IOPS_PER_GIB,
+    STORAGE_GIB_RANGES,
+)
+from aurora_lab.emulator.controlplane.resources.documents import is_rds_instance
+from aurora_lab.emulator.controlplane.store import Document
+
+
+class RdsOrderableActions(OrderableActions):
+    def _orderable_options(self, engine: Engine, version: str) -> Iterator[Document]:
+        """Yield every combination of instance class and storage type (FACTS 4.1, 4.6)."""
+        for name, (storage, sizes) in product(sorted(RDS_CLASSES), STORAGE_GIB_RANGES.items()):
+            yield {
+                **self._base_option(engine, version, name, storage),
+                "SupportsIops": storage in (*MAX_IOPS_PER_GIB, "gp3"),
+                "SupportsStorageThroughput": storage == "gp3",
+                "SupportsStorageAutoscaling": storage != "standard",
+                "MinStorageSize": sizes.start,
+                "MaxStorageSize": sizes.stop - 1,
+            }
+
+    def describe_valid_db_instance_modifications(self, *, DBInstanceIdentifier: str) -> Document:
+        """List the storage types and sizes that an instance can change to. Raises DBInstanceNotFoundFault."""
+        instance = get_instance(self.region, DBInstanceIdentifier)
+        current_gib = instance["AllocatedStorage"]
+        options = [
+            {
+                "StorageType": storage_type,
+                "StorageSize": [{"From": max(current_gib, sizes.start), "To": sizes.stop - 1, "Step": 1}],
+                **(
+                    {
+                        "IopsToStorageRatio": [
+                            {"From": MIN_IOPS_PER_GIB, "To": float(MAX_IOPS_PER_GIB[storage_type])}
+                        ]
+                    }
+                    if storage_type in MAX_IOPS_PER_GIB
+                    else {}
+                ),
+                "SupportsStorageAutoscaling": storage_type != "standard",
+            }
+            for storage_type, sizes in STORAGE_GIB_RANGES.items()
+            if is_rds_instance(instance) and current_gib < sizes.stop
+        ]
+        return {
+            "ValidDBInstanceModificationsMessage": {
+                "Storage": options,
+                "ValidProcessorFeatures": [],
+                "SupportsDedicatedLogVolume": False,
+            }
+        }

@@ -1,0 +1,83 @@
+"""Stores and updates the documents of RDS instances for the API actions, and checks their status."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.clusters.actions import listen_on_port
+from aurora_lab.emulator.controlplane.clusters.instance_actions import get_instance, validate_name_and_quotas
+from aurora_lab.emulator.controlplane.metadata.tags import store_initial_tags
+from aurora_lab.emulator.controlplane.rds_instances.documents import (
+    build_rds_instance,
+    format_rds_instance,
+    is_backing_up,
+)
+from aurora_lab.emulator.controlplane.rds_instances.snapshots import RdsSnapshotController
+from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Instance, is_rds_instance
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+
+
+def store_new_instance(
+    region: RegionState,
+    identifier: str,
+    params: dict[str, Any],
+    storage: dict[str, Any],
+    *,
+    source: Instance | None = None,
+    restore: dict[str, Any] | None = None,
+) -> Instance:
+    """Store and return a new instance, which its controller then creates.
+
+    `restore` describes the backup that its data comes from. Raises DBInstanceAlreadyExistsFault,
+    InstanceQuotaExceededFault, and errors for invalid values.
+    """
+    with region.store.transaction():
+        validate_name_and_quotas(region, identifier, [])
+        instance = build_rds_instance(region, identifier, params, storage, source)
+        if restore is not None:
+            instance["_lab"]["restore"] = restore
+        listen_on_port(region, instance["Endpoint"]["Port"])
+        region.store.put(INSTANCE, identifier, instance)
+        store_initial_tags(region, instance["DBInstanceArn"], params.get("Tags"))
+    region.publish_changes()
+    region.wake_controller(instance["_lab"]["plane"])
+    region.component(RdsSnapshotController).wake()
+    return instance
+
+
+def update_rds_instance(
+    region: RegionState, identifier: str, mutate: Callable[[Instance], None]
+) -> dict[str, Any]:
+    """Apply `mutate` to an instance in a transaction, wake its controller, and return the API response.
+
+    `mutate` may change the identifier.
+    """
+    with region.store.transaction():
+        instance = get_instance(region, identifier)
+        old_identifier = instance["DBInstanceIdentifier"]
+        mutate(instance)
+        # Store the new name before deleting the old one, so that the ledger sees one continuing instance.
+        region.store.put(INSTANCE, instance["DBInstanceIdentifier"], instance)
+        if instance["DBInstanceIdentifier"] != old_identifier:
+            region.store.delete(INSTANCE, old_identifier)
+    region.publish_changes()
+    if is_rds_instance(instance):
+        region.wake_controller(instance["_lab"]["plane"])
+    return {"DBInstance": format_rds_instance(region, instance)}
+
+
+def require_instance_status(region: RegionState, instance: Instance, *statuses: str) -> None:
+    """Raise InvalidDBInstanceStateFault unless the instance has one of `statuses` and is not failing over.
+
+    During a manual snapshot, the status counts as `backing-up`.
+    """
+    status = instance["DBInstanceStatus"]
+    if status == "available" and is_backing_up(region, instance):
+        status = "backing-up"
+    if status not in statuses or instance["_lab"].get("failover"):
+        raise aws_error(
+            "InvalidDBInstanceStateFault",
+            f"Instance {instance['DBInstanceIdentifier']} is in {status} state: it must be {statuses[0]}.",
+        )

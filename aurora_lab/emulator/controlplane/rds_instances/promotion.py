@@ -1,0 +1,92 @@
+"""Read replica promotion, and Multi-AZ failover from an RDS instance's primary to its standby."""
+
+from __future__ import annotations
+
+from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
+from aurora_lab.emulator.controlplane.rds_instances.controller import RdsInstanceController
+from aurora_lab.emulator.controlplane.rds_instances.events import emit_instance_event
+from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Instance, active_server_id
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
+
+
+def promote_replica(controller: RdsInstanceController, replica: Instance) -> None:
+    """Promote a read replica to a standalone instance. It gets its own controller, which restarts it."""
+    server, plane_id = active_server_id(replica), replica["DbiResourceId"]
+    controller.set_serving(server, False)
+    controller.started_servers.discard(server)
+    new_plane = controller.region.build_data_plane(plane_id)
+    assert isinstance(new_plane, RdsInstancePlane)
+    controller.rds_plane.promote_read_replica(controller.server_spec(replica), new_plane)
+
+    def mark_promoted(document: Instance) -> None:
+        document.pop("ReadReplicaSourceDBInstanceIdentifier", None)
+        document["_lab"].update({"plane": plane_id, "promote": False, "follows": None, "restart": False})
+        if document["DBInstanceStatus"] != "deleting":
+            document["DBInstanceStatus"] = "rebooting"
+
+    controller.region.update_document(INSTANCE, replica["DBInstanceIdentifier"], mark_promoted)
+    controller.region.wake_controller(plane_id)
+
+
+def begin_multi_az_failover(region: RegionState, instance: Instance, *, planned: bool) -> None:
+    """Store a failover record. The controller then promotes the standby."""
+    with region.store.transaction():
+        region.update_document(
+            INSTANCE,
+            instance["DBInstanceIdentifier"],
+            lambda item: record_failover(region, item, planned=planned),
+        )
+
+
+def record_failover(region: RegionState, instance: Instance, *, planned: bool) -> None:
+    """Add a failover record to `instance` and emit the start event. The caller stores the document."""
+    instance["_lab"]["failover"] = {"planned": planned, "promoted": False}
+    emit_instance_event(region, "RDS-EVENT-0013", instance["DBInstanceIdentifier"])
+
+
+def run_multi_az_failover(controller: RdsInstanceController, instance: Instance) -> bool:
+    """Run or resume the recorded failover: promote the standby, then point the endpoint to it."""
+    identifier, record = instance["DBInstanceIdentifier"], instance["_lab"]["failover"]
+    if not record["promoted"]:
+        old_primary, new_primary = active_server_id(instance), instance["_lab"]["standby"]["resource"]
+        controller.set_serving(old_primary, False)
+        controller.rds_plane.fail_over(
+            controller.server_spec(instance, new_primary),
+            controller.server_spec(instance, old_primary),
+            record["planned"],
+        )
+        controller.kill_server(old_primary)
+        controller.region.update_document(INSTANCE, identifier, _swap_primary_and_standby)
+        controller.watch_server(new_primary)
+        controller.started_servers.discard(old_primary)
+        controller.set_serving(new_primary, True)
+
+    def mark_finished(document: Instance) -> None:
+        complete_transition(document)
+        document["_lab"]["failover"] = None
+
+    with controller.region.store.transaction():
+        controller.region.update_document(INSTANCE, identifier, mark_finished)
+        emit_instance_event(controller.region, "RDS-EVENT-0049", identifier)
+    return True
+
+
+def _swap_primary_and_standby(instance: Instance) -> None:
+    """Update the document after a promotion. The old primary's server is later rebuilt as the standby."""
+    private = instance["_lab"]
+    old_primary, new_primary = (
+        {"resource": active_server_id(instance), "port": private["port"]},
+        private["standby"],
+    )
+    private.update(
+        {
+            "server": new_primary["resource"],
+            "port": new_primary["port"],
+            "standby": old_primary,
+            "synchronous": False,
+        }
+    )
+    private["failover"]["promoted"] = True
+    zones = instance["AvailabilityZone"], instance["SecondaryAvailabilityZone"]
+    instance["SecondaryAvailabilityZone"], instance["AvailabilityZone"] = zones

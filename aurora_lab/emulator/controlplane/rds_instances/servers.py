@@ -1,0 +1,177 @@
+"""Starts and stops the servers of an RDS instance, and records the results in its document."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Unpack
+
+from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
+from aurora_lab.emulator.controlplane.rds_instances.controller import NO_CLUSTER_GROUP, RdsInstanceController
+from aurora_lab.emulator.controlplane.resources.documents import (
+    INSTANCE,
+    Instance,
+    InstancePrivate,
+    active_server_id,
+    instance_server_ports,
+    replica_source,
+    server_zone,
+)
+from aurora_lab.emulator.controlplane.state.outages import zone_outages
+from aurora_lab.emulator.dataplane.types import InstanceSpec, NotReachableError
+from aurora_lab.emulator.runtime.base import ServerStartError
+
+
+def is_zone_up(controller: RdsInstanceController, instance: Instance, server: str) -> bool:
+    """Return whether the server's Availability Zone is up. No server starts during an outage (FACTS 4.12)."""
+    return server_zone(instance, server) not in zone_outages(controller.region)
+
+
+def _require_zone_up(controller: RdsInstanceController, instance: Instance, server: str) -> None:
+    if not is_zone_up(controller, instance, server):
+        raise NotReachableError(
+            f"{server_zone(instance, server)} has an outage: no server can be started in it."
+        )
+
+
+def start_replica(controller: RdsInstanceController, instance: Instance) -> bool:
+    """Start or repoint a read replica to stream from its source's primary. Return False if no primary is running."""
+    source = controller.replica_source(instance)
+    if source is None or not controller.plane.is_running(active_server_id(source)):
+        return False
+    server = active_server_id(instance)
+    _require_zone_up(controller, instance, server)
+    booting = _with_boot_state(controller, instance)
+    spec = controller.server_spec(booting)
+    controller.plane.start_reader(spec, controller.server_spec(source))
+    _record_boot(controller, booting, spec)
+    controller.watch_server(server)
+    update_private_fields(controller, instance, follows=active_server_id(source))
+    controller.set_serving(server, True)
+    return True
+
+
+def start_servers(controller: RdsInstanceController, instance: Instance) -> None:
+    """Start an instance's servers, including the standby. Raise an error if they can't start now."""
+    if replica_source(instance) is not None:
+        if not start_replica(controller, instance):
+            raise NotReachableError(f"The source of {instance['DBInstanceIdentifier']} is not running.")
+        return
+    start_primary(controller, instance)
+    if instance["_lab"]["standby"]:
+        # Reload the document, so that the standby gets the parameters that the primary started with.
+        start_standby(controller, reload_instance(controller, instance))
+
+
+def _with_boot_state(controller: RdsInstanceController, instance: Instance) -> Instance:
+    """Return the document to start a server with. Pending parameters apply unless it is already running."""
+    if controller.plane.is_running(active_server_id(instance)):
+        return instance
+    groups = {
+        "cluster": NO_CLUSTER_GROUP,
+        "instance": instance["DBParameterGroups"][0]["DBParameterGroupName"],
+    }
+    private: InstancePrivate = {
+        **instance["_lab"],
+        "booted_at": controller.region.now(),
+        "booted_groups": groups,
+    }
+    return {**instance, "_lab": private}
+
+
+def _record_boot(controller: RdsInstanceController, booting: Instance, spec: InstanceSpec) -> None:
+    """Record the parameters that a server was started with. Do nothing if it was already running."""
+    private = booting["_lab"]
+    if reload_instance(controller, booting)["_lab"].get("booted_at") != private.get("booted_at"):
+        update_private_fields(
+            controller,
+            booting,
+            booted_at=private["booted_at"],
+            booted_groups=private["booted_groups"],
+            parameters=dict(spec.parameters),
+            waiting_for_restart=False,
+            parameters_failed=False,
+        )
+
+
+def start_primary(controller: RdsInstanceController, instance: Instance) -> None:
+    """Start the server that the instance's endpoint resolves to, or adopt it if it is already running."""
+    server = active_server_id(instance)
+    _require_zone_up(controller, instance, server)
+    if not controller.plane.is_running(server) and not instance["_lab"]["synchronous"]:
+        controller.rds_plane.set_synchronous_standby(server, None)
+    booting = _with_boot_state(controller, instance)
+    spec = controller.server_spec(booting)
+    with _reassign_port_on_failure(controller, instance, server):
+        controller.plane.start_writer(spec)
+    _record_boot(controller, booting, spec)
+    controller.watch_server(server)
+    controller.set_serving(server, True)
+
+
+def start_standby(controller: RdsInstanceController, instance: Instance) -> None:
+    """Start the standby streaming from the primary, then turn on synchronous replication."""
+    server, standby = active_server_id(instance), instance["_lab"]["standby"]["resource"]
+    _require_zone_up(controller, instance, standby)
+    with _reassign_port_on_failure(controller, instance, standby):
+        controller.plane.start_reader(
+            controller.server_spec(instance, standby), controller.server_spec(instance)
+        )
+    controller.watch_server(standby)
+    controller.rds_plane.set_synchronous_standby(server, standby)
+
+    def mark_synchronous(document: Instance) -> None:
+        if active_server_id(document) == server:
+            document["_lab"]["synchronous"] = True
+
+    controller.region.update_document(INSTANCE, instance["DBInstanceIdentifier"], mark_synchronous)
+
+
+@contextmanager
+def _reassign_port_on_failure(
+    controller: RdsInstanceController, instance: Instance, server: str
+) -> Iterator[None]:
+    """Give a server a new port if it fails to start, because another program may have taken the old one."""
+    try:
+        yield
+    except ServerStartError:
+        if not controller.plane.is_running(server):
+            port = controller.region.allocate_port()
+            is_primary = server == active_server_id(instance)
+
+            def set_port(document: Instance) -> None:
+                (document["_lab"] if is_primary else document["_lab"]["standby"])["port"] = port
+
+            controller.region.update_document(INSTANCE, instance["DBInstanceIdentifier"], set_port)
+        raise
+
+
+def stop_servers(controller: RdsInstanceController, instance: Instance) -> None:
+    """Stop an instance's servers cleanly. The primary stops first, so that the standby receives all WAL."""
+    for server in instance_server_ports(instance):
+        controller.set_serving(server, False)
+        controller.started_servers.discard(server)
+        controller.plane.stop(server)
+
+
+def finish_step(
+    worker: RdsInstanceController, member: Instance, status: str = "available", **fields: object
+) -> None:
+    """Set the instance's status at the end of a step, unless its deletion has been requested meanwhile."""
+    worker.region.update_document(
+        INSTANCE, member["DBInstanceIdentifier"], lambda item: complete_transition(item, status, **fields)
+    )
+
+
+def update_private_fields(
+    controller: RdsInstanceController, instance: Instance, **private: Unpack[InstancePrivate]
+) -> None:
+    """Store fields under the instance's `_lab` key."""
+    controller.region.update_document(
+        INSTANCE, instance["DBInstanceIdentifier"], lambda item: item["_lab"].update(private)
+    )
+
+
+def reload_instance(controller: RdsInstanceController, instance: Instance) -> Instance:
+    """Return the currently stored document, or `instance` if it has been deleted."""
+    return controller.region.store.get(INSTANCE, instance["DBInstanceIdentifier"]) or instance

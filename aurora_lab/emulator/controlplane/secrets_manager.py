@@ -1,0 +1,234 @@
+"""Connects moto's Secrets Manager to the region, and reads database credentials from secrets.
+
+moto loses its secrets when the region stops. Users' own secrets are therefore copied to the state file, so that their
+proxies keep working. Managed secrets are rebuilt from the clusters' documents before each request, and actions that
+only RDS may perform on them are refused (UG `rds-secrets-manager`).
+"""
+
+from __future__ import annotations
+
+import functools
+import importlib
+import inspect
+import json
+from base64 import b64decode, b64encode
+from collections.abc import Callable, Mapping
+from functools import partial
+from typing import Any, Final
+
+from aurora_lab.emulator.controlplane.managed_passwords import (
+    ManagedSecret,
+    PasswordRotator,
+    list_managed_secrets,
+    next_rotation_time,
+)
+from aurora_lab.emulator.controlplane.notifications.persistence import (
+    MotoPersister,
+    json_attributes,
+    persist_moto_resources,
+    restore_moto_resources,
+)
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import Document, Kind
+
+RDS_OWNING_SERVICE = "rds"
+"""The `owning_service` of managed secrets. They aren't persisted, because they derive from cluster documents."""
+BINARY_FIELD = "secret_binary"
+SECRET: Final = Kind[Document]("Secret")
+
+RDS_ONLY_METHODS = (
+    "delete_secret",
+    "put_secret_value",
+    "update_secret",
+    "update_secret_version_stage",
+)
+"""moto's methods for the actions that only RDS may perform on a managed secret."""
+ROTATION_DAYS_FIELD = "AutomaticallyAfterDays"
+MAX_ROTATION_DAYS = 1000
+
+ARN_SUFFIX_LENGTH = len("-a1B2c3")
+"""Secrets Manager appends such a suffix to the name in an ARN. Services also accept the ARN without it."""
+
+
+def _dump_secrets(backend: Any) -> Mapping[str, Document]:
+    # A secret replicated from another Region has no versions of its own.
+    local = [secret for secret in backend.secrets.values() if "versions" in vars(secret)]
+    return {
+        secret.arn: {
+            **json_attributes(secret),
+            "tags": secret.tags and list(secret.tags),
+            "versions": _dump_versions(secret),
+        }
+        for secret in local
+        if secret.owning_service != RDS_OWNING_SERVICE
+    }
+
+
+def _dump_versions(secret: Any) -> Document:
+    """Return a secret's versions, with binary values encoded as base64."""
+    versions: Document = json.loads(
+        json.dumps(secret.versions, default=lambda value: b64encode(value).decode())
+    )
+    return versions
+
+
+def _restore_secret(backend: Any, document: Document) -> None:
+    models = importlib.import_module("moto.secretsmanager.models")
+    secret = models.FakeSecret(backend.account_id, backend.region_name, document["name"], {}, "")
+    vars(secret).update(document)
+    for version in secret.versions.values():
+        if version.get(BINARY_FIELD):
+            version[BINARY_FIELD] = b64decode(version[BINARY_FIELD])
+    backend.secrets[secret.name] = secret
+
+
+SECRET_PERSISTERS: Final = (MotoPersister(SECRET, _dump_secrets, _restore_secret),)
+restore_secrets, persist_secrets = (
+    partial(restore_moto_resources, SECRET_PERSISTERS),
+    partial(persist_moto_resources, SECRET_PERSISTERS),
+)
+
+
+def sync_secrets_to_moto(region: RegionState, backend: Any) -> None:
+    """Restore users' secrets in moto, and update the managed secrets of this Region's clusters."""
+    restore_secrets(region, backend)
+    if "rotate_secret" not in vars(backend):
+        _intercept_managed_secrets(region, backend)
+    managed_secrets = {secret.name: secret for secret in list_managed_secrets(region)}
+    for name, moto_secret in list(backend.secrets.items()):
+        if moto_secret.owning_service == RDS_OWNING_SERVICE and name not in managed_secrets:
+            backend.secrets.pop(name)
+    for secret in managed_secrets.values():
+        _sync_managed_secret(region, backend, secret)
+
+
+def _sync_managed_secret(region: RegionState, backend: Any, secret: ManagedSecret) -> None:
+    value = json.dumps({"username": secret.username, "password": secret.password})
+    moto_secret = backend.secrets.get(secret.name)
+    if moto_secret is None:
+        tag = {"Key": "aws:rds:primaryDBClusterArn", "Value": secret.cluster_arn}
+        description = f"The secret associated with the primary RDS DB cluster: {secret.cluster_arn}"
+        moto_secret = backend.create_managed_secret(
+            RDS_OWNING_SERVICE,
+            secret.name,
+            secret_string=value,
+            description=description,
+            tags=[tag],
+            kms_key_id=secret.key_arn,
+        )
+        moto_secret.arn = secret.arn
+    elif moto_secret.versions[moto_secret.default_version_id].get("secret_string") != value:
+        backend._add_secret(
+            secret.name,
+            value,
+            description=moto_secret.description,
+            tags=moto_secret.tags,
+            kms_key_id=secret.key_arn,
+        )
+    moto_secret.rotation_requested, moto_secret.rotation_enabled = True, secret.rotation_enabled
+    moto_secret.auto_rotate_after_days = secret.rotation_days
+    moto_secret.last_rotation_date = int(secret.rotated_at.timestamp())
+    moto_secret.next_rotation_date = (
+        int(next_rotation_time(region, secret).timestamp()) if secret.rotation_enabled else None
+    )
+
+
+def _intercept_managed_secrets(region: RegionState, backend: Any) -> None:
+    """Patch moto's backend so that managed secrets can be rotated but not otherwise changed."""
+    errors = importlib.import_module("moto.secretsmanager.exceptions")
+
+    def find(params: dict[str, Any]) -> ManagedSecret | None:
+        moto_secret = backend.secrets.get(params["secret_id"])
+        return next(
+            (
+                candidate
+                for candidate in list_managed_secrets(region)
+                if moto_secret is not None and moto_secret.arn == candidate.arn
+            ),
+            None,
+        )
+
+    def refuse(_secret: ManagedSecret, _params: dict[str, Any]) -> None:
+        raise errors.InvalidRequestException(
+            "This secret is managed by RDS. Change it with ModifyDBCluster, or rotate it with RotateSecret."
+        )
+
+    def rotate(secret: ManagedSecret, params: dict[str, Any]) -> str:
+        rotator = region.component(PasswordRotator)
+        if params.get("rotation_lambda_arn"):
+            raise errors.InvalidRequestException("RDS rotates this secret, without a Lambda function.")
+        rules = params.get("rotation_rules") or {}
+        if unsupported := sorted(rules.keys() - {ROTATION_DAYS_FIELD}):
+            raise errors.InvalidParameterException(
+                f"RotationRules.{unsupported[0]} is not offered by this local region: give {ROTATION_DAYS_FIELD}."
+            )
+        days = int(rules.get(ROTATION_DAYS_FIELD, secret.rotation_days))
+        if not 1 <= days <= MAX_ROTATION_DAYS:
+            raise errors.InvalidParameterException(
+                f"RotationRules.{ROTATION_DAYS_FIELD} must be within 1-{MAX_ROTATION_DAYS}."
+            )
+        rotator.set_schedule(secret, days)
+        if params.get("rotate_immediately", True) and not rotator.rotate(secret.cluster):
+            raise errors.InvalidRequestException(
+                f"DB cluster {secret.cluster} isn't available. Wait until it is, and rotate the secret then."
+            )
+        return str(backend.secrets.get(secret.name).to_short_dict())
+
+    def cancel(secret: ManagedSecret, _params: dict[str, Any]) -> str:
+        region.component(PasswordRotator).set_schedule(secret, None)
+        return str(backend.secrets.get(secret.name).to_short_dict())
+
+    for name in RDS_ONLY_METHODS:
+        setattr(backend, name, _wrap_moto_method(refuse, find, getattr(backend, name)))
+    backend.rotate_secret = _wrap_moto_method(rotate, find, backend.rotate_secret)
+    backend.cancel_rotate_secret = _wrap_moto_method(cancel, find, backend.cancel_rotate_secret)
+
+
+def _wrap_moto_method(
+    handler: Callable[[ManagedSecret, dict[str, Any]], Any],
+    find: Callable[[dict[str, Any]], ManagedSecret | None],
+    method: Callable[..., Any],
+) -> Callable[..., Any]:
+    """Return a replacement for moto's `method` that calls `handler` for managed secrets."""
+    signature = inspect.signature(method)
+
+    @functools.wraps(method)
+    def call(*args: Any, **kwargs: Any) -> Any:
+        params = signature.bind(*args, **kwargs).arguments
+        secret = find(params)
+        return method(*args, **kwargs) if secret is None else handler(secret, params)
+
+    return call
+
+
+class SecretNotFoundError(Exception):
+    """Secrets Manager has no such secret."""
+
+
+class InvalidSecretError(Exception):
+    """A secret doesn't contain a user name and a password."""
+
+
+def read_secret_credentials(region: RegionState, name: str) -> tuple[str, str]:
+    """Return the user name and password in the secret with this ARN or name.
+
+    Services use this to sign in on a user's behalf. Raises SecretNotFoundError or InvalidSecretError.
+    """
+    for secret in list_managed_secrets(region):
+        if name in (secret.arn, secret.name):
+            return secret.username, secret.password
+    matches = (
+        candidate
+        for candidate in region.store.all(SECRET)
+        if name in (candidate["name"], candidate["arn"], candidate["arn"][:-ARN_SUFFIX_LENGTH])
+    )
+    document = next(matches, None)
+    if document is None or document["deleted_date"] is not None:
+        raise SecretNotFoundError(f"Secrets Manager can't find the secret {name}.")
+    try:
+        credentials = json.loads(document["versions"][document["default_version_id"]]["secret_string"])
+        return str(credentials["username"]), str(credentials["password"])
+    except (KeyError, TypeError, ValueError) as error:
+        raise InvalidSecretError(
+            f'The secret {name} is not valid: it must be JSON text with a "username" and a "password".'
+        ) from error

@@ -1,0 +1,123 @@
+"""Keeps EC2 from deleting resources that a database or a proxy uses.
+
+On AWS, their network interfaces have that effect (EC2 API `DeleteSecurityGroup`, `DeleteSubnet`, `DeleteVpc`). Here
+moto serves EC2, and doesn't know about databases.
+"""
+
+from __future__ import annotations
+
+import importlib
+from typing import Any
+
+from aurora_lab.emulator.controlplane.metadata.subnets import get_subnet_group, subnet_group_name
+from aurora_lab.emulator.controlplane.resources.documents import (
+    CLUSTER,
+    INSTANCE,
+    PROXY,
+    PROXY_ENDPOINT,
+    SUBNET_GROUP,
+    Proxy,
+    is_rds_instance,
+)
+from aurora_lab.emulator.controlplane.resources.shapes import DBProxyEndpoint
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+
+DEFAULT_GROUP_NAME = "default"
+"""The name of each VPC's default group."""
+
+
+def install_deletion_guards(region: RegionState, backend: Any) -> None:
+    """Patch moto's EC2 backend, so that it refuses to delete security groups, subnets and VPCs that are in use."""
+    errors = importlib.import_module("moto.ec2.exceptions")
+    delete_group, delete_subnet, delete_vpc = (
+        backend.delete_security_group,
+        backend.delete_subnet,
+        backend.delete_vpc,
+    )
+
+    def guarded_delete_group(name: str | None = None, group_id: str | None = None) -> None:
+        group = backend.get_security_group_by_name_or_id(group_id or name)
+        if group is not None and group.name == DEFAULT_GROUP_NAME:
+            raise errors.EC2ClientError(
+                "CannotDelete",
+                f'the specified group: "{group.id}" name: "{DEFAULT_GROUP_NAME}" cannot be deleted by a user',
+            )
+        if group is not None and (
+            group.id in security_group_ids_in_use(region) or _is_group_referenced(backend, group.id)
+        ):
+            raise errors.DependencyViolationError(f"resource {group.id} has a dependent object")
+        delete_group(name, group_id)
+
+    def guarded_delete_subnet(subnet_id: str) -> Any:
+        if subnet_id in subnet_ids_in_use(region):
+            raise errors.DependencyViolationError(
+                f"The subnet '{subnet_id}' has dependencies and cannot be deleted."
+            )
+        return delete_subnet(subnet_id)
+
+    def guarded_delete_vpc(vpc_id: str) -> Any:
+        if any(group.name != DEFAULT_GROUP_NAME for group in backend.groups.get(vpc_id, {}).values()):
+            raise errors.DependencyViolationError(
+                f"The vpc '{vpc_id}' has dependencies and cannot be deleted."
+            )
+        # The VPC's default group is deleted with it.
+        backend.delete_security_group = delete_group
+        try:
+            return delete_vpc(vpc_id)
+        finally:
+            backend.delete_security_group = guarded_delete_group
+
+    backend.delete_security_group, backend.delete_subnet, backend.delete_vpc = (
+        guarded_delete_group,
+        guarded_delete_subnet,
+        guarded_delete_vpc,
+    )
+
+
+def security_group_ids_in_use(region: RegionState) -> set[str]:
+    """Return the ids of the security groups that databases and proxies use."""
+    database_group_ids = {
+        group["VpcSecurityGroupId"]
+        for item in (*region.store.all(CLUSTER), *region.store.all(INSTANCE))
+        for group in item.get("VpcSecurityGroups", ())
+    }
+    return database_group_ids | {
+        name for item in _proxies_and_endpoints(region) for name in item["VpcSecurityGroupIds"]
+    }
+
+
+def subnet_ids_in_use(region: RegionState) -> set[str]:
+    """Return the ids of the subnets that databases and proxies use."""
+    # An Aurora instance is in its cluster's subnets.
+    rds_instances = (item for item in region.store.all(INSTANCE) if is_rds_instance(item))
+    names = {subnet_group_name(item) for item in region.store.all(CLUSTER)} | {
+        subnet_group_name(item) for item in rds_instances
+    }
+    groups = (get_subnet_group(region, DEFAULT_GROUP_NAME), *region.store.all(SUBNET_GROUP))
+    database_subnet_ids = {
+        subnet["SubnetIdentifier"]
+        for group in groups
+        if group["DBSubnetGroupName"] in names
+        for subnet in group["Subnets"]
+    }
+    return database_subnet_ids | {
+        name for item in _proxies_and_endpoints(region) for name in item["VpcSubnetIds"]
+    }
+
+
+def _proxies_and_endpoints(region: RegionState) -> list[Proxy | DBProxyEndpoint]:
+    return [*region.store.all(PROXY), *region.store.all(PROXY_ENDPOINT)]
+
+
+def _is_group_referenced(backend: Any, group_id: str) -> bool:
+    """Return whether another group's rule or an EC2 network interface refers to this group."""
+    rules = (
+        rule
+        for groups in backend.groups.values()
+        for other in groups.values()
+        if other.id != group_id
+        for rule in (*other.ingress_rules, *other.egress_rules)
+    )
+    return any((rule.source_group or {}).get("GroupId") == group_id for rule in rules) or any(
+        attached.id == group_id for interface in backend.enis.values() for attached in interface.group_set
+    )

@@ -1,0 +1,24 @@
+"""Messages about stored data that a region produces when it opens. The next `aurora-lab start` prints them once.
+
+They wait in a file, because the region may have been started by a notebook.
+"""
+
+from __future__ import annotations
+
+from aurora_lab.emulator.controlplane.home import Home
+
+NOTICES_FILE = "notices.txt"
+
+
+def add_startup_notice(home: Home, message: str) -> None:
+    with (home.folder / NOTICES_FILE).open("a", encoding="utf-8") as file:
+        file.write(f"{message}\n")
+
+
+def pop_startup_notices(home: Home) -> list[str]:
+    """Remove and return the distinct notices of all Regions of a home."""
+    notices: list[str] = []
+    for file in (*home.folder.glob(NOTICES_FILE), *home.regions_folder.glob(f"*/{NOTICES_FILE}")):
+        notices += file.read_text(encoding="utf-8").splitlines()
+        file.unlink(missing_ok=True)
+    return list(dict.fromkeys(notices))

@@ -1,0 +1,79 @@
+"""Looks up and validates the KMS keys that encrypt clusters and snapshots (FACTS 11.13, 11.16).
+
+moto provides KMS (see `moto/mount.py`). This module never imports moto, because no key exists until KMS has been
+used. It doesn't take moto's lock either, so callers may hold any other lock: each lookup copies a dictionary
+atomically.
+
+moto loses its keys when the region stops. An unknown key therefore doesn't affect an existing cluster, and is
+rejected only for a new cluster or snapshot.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
+from aurora_lab.emulator.controlplane.resources.documents import EncryptableDocument
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+
+AWS_MANAGED_KEY = "alias/aws/rds"
+"""The alias of the key that AWS manages for RDS. It can't be disabled or deleted."""
+ENABLED = "Enabled"
+
+
+@dataclass(frozen=True, slots=True)
+class KmsKey:
+    arn: str
+    state: str
+    """For example `Enabled`, `Disabled` or `PendingDeletion`."""
+
+
+def find_kms_key(region: RegionState, name: str) -> KmsKey | None:
+    """Return the key with this id, ARN, alias or alias ARN, or None if the Region has no such key."""
+    arn_prefix = f"arn:aws:kms:{region.name}:{region.account}:"
+    id_or_alias = name.removeprefix(arn_prefix).removeprefix("key/")
+    if id_or_alias == AWS_MANAGED_KEY:
+        return KmsKey(f"{arn_prefix}{AWS_MANAGED_KEY}", ENABLED)
+    keys = _moto_keys(region)
+    match = keys.get(id_or_alias) or next((key for key in keys.values() if id_or_alias in key.aliases), None)
+    return None if match is None else KmsKey(match.arn, match.key_state)
+
+
+def has_inaccessible_key(region: RegionState, document: EncryptableDocument) -> bool:
+    """Return whether a cluster, snapshot or backup has a key that KMS knows but that isn't enabled."""
+    key = find_kms_key(region, document["KmsKeyId"]) if document.get("KmsKeyId") else None
+    return key is not None and key.state != ENABLED
+
+
+def _moto_keys(region: RegionState) -> Mapping[str, Any]:
+    backends = getattr(sys.modules.get("moto.kms.models"), "kms_backends", {})
+    # Indexing with `[]` would make moto create a missing backend.
+    backend = backends.get(region.account, {}).get(region.name)
+    return {} if backend is None else dict(backend.keys)
+
+
+def resolve_kms_key_param(region: RegionState, params: Any) -> None:
+    """Replace `params["KmsKeyId"]`, if given, with the key's ARN. Raises KMSKeyNotAccessibleFault."""
+    name = params.get("KmsKeyId")
+    if not name:
+        return
+    key = find_kms_key(region, name)
+    if key is None or key.state != ENABLED:
+        raise _key_not_accessible_error(f"The specified KMS key [{name}]")
+    params["KmsKeyId"] = key.arn
+
+
+def require_accessible_key(region: RegionState, source: EncryptableDocument) -> None:
+    """Raise KMSKeyNotAccessibleFault if the key of a cluster, snapshot or backup can't be used."""
+    if has_inaccessible_key(region, source):
+        raise _key_not_accessible_error(f"The KMS key [{source['KmsKeyId']}]")
+
+
+def _key_not_accessible_error(subject: str) -> AwsError:
+    return aws_error(
+        "KMSKeyNotAccessibleFault",
+        f"{subject} does not exist, is not enabled or you do not have permissions to access it.",
+    )

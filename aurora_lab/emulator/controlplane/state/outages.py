@@ -1,0 +1,41 @@
+"""Reports which Availability Zones, Regions and inter-Region links are down.
+
+`lab_api/faults.py` starts and ends these outages.
+"""
+
+from __future__ import annotations
+
+from aurora_lab.emulator.controlplane.resources.documents import REGION, Instance
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
+
+
+def zone_outages(region: RegionState) -> dict[str, str]:
+    """Map each Availability Zone that is down to the way in which it failed."""
+    return dict(region.store.view(REGION).get("outages", {}).get("zones", {}))
+
+
+def is_in_failed_zone(region: RegionState, instance: Instance) -> bool:
+    return instance["AvailabilityZone"] in zone_outages(region)
+
+
+def is_region_down(region: RegionState) -> bool:
+    return region.name in failed_regions(region.regions.first)
+
+
+def storage_nodes_in_zone(zone: str) -> list[str]:
+    """Return the names of the storage nodes in an Availability Zone such as `us-west-2a`."""
+    return [node for node in NODE_NAMES if node[0] == zone[-1:]]
+
+
+def storage_node_zone(region: RegionState, node: str) -> str:
+    return f"{region.name}{node[0]}"
+
+
+def failed_regions(first_region: RegionState) -> list[str]:
+    return list(first_region.store.view(REGION).get("down", {}).get("regions", []))
+
+
+def isolated_regions(first_region: RegionState) -> list[str]:
+    """Return the Regions that no other Region can reach."""
+    return list(first_region.store.view(REGION).get("cut-off", {}).get("regions", []))

@@ -1,0 +1,57 @@
+"""Determines the engine and version that run a cluster, a replication group or a DSQL cluster."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from aurora_lab.emulator.controlplane.engines.engine import Engine
+from aurora_lab.emulator.controlplane.engines.registry import ENGINES, get_engine
+from aurora_lab.emulator.controlplane.resources.documents import (
+    CLUSTER,
+    INSTANCE,
+    RDS_POSTGRES,
+    Cluster,
+    Instance,
+    find_cluster,
+)
+from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL
+from aurora_lab.emulator.controlplane.state.events import emit_rds_event
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+
+
+def engine_and_version(region: RegionState, resource_id: str) -> tuple[Engine, str]:
+    """Return the engine of a resource's servers, and the version in its document.
+
+    A DSQL cluster has no version and a deleted resource has no document, so both get the default version.
+    """
+    if (cluster := find_cluster(region.store, resource_id)) is not None:
+        return get_engine(cluster), cluster["EngineVersion"]
+    for instance in region.store.view(INSTANCE).values():
+        if instance["_lab"].get("plane") == resource_id:
+            return get_engine(instance), instance["EngineVersion"]
+    name = AURORA_POSTGRESQL if resource_id.lower().startswith("cluster-") else RDS_POSTGRES
+    return ENGINES[name], region.engines.default.version
+
+
+def record_minor_upgrades(region: RegionState) -> None:
+    """Set each cluster's and instance's EngineVersion to the minor version that will run it.
+
+    An update of the lab may bring a newer minor version. As on AWS, it reads the same data files.
+    """
+    for cluster in region.store.view(CLUSTER).values():
+        old_version = cluster["EngineVersion"]
+        new_version = get_engine(cluster).effective_version(region.engines, old_version)
+        if new_version != old_version:
+            name = cluster["DBClusterIdentifier"]
+            region.update_document(CLUSTER, name, partial(_set_engine_version, version=new_version))
+            emit_rds_event(region, "RDS-EVENT-0290", name, old=old_version, new=new_version)
+    for instance in region.store.view(INSTANCE).values():
+        new_version = get_engine(instance).effective_version(region.engines, instance["EngineVersion"])
+        if new_version != instance["EngineVersion"]:
+            region.update_document(
+                INSTANCE, instance["DBInstanceIdentifier"], partial(_set_engine_version, version=new_version)
+            )
+
+
+def _set_engine_version(document: Cluster | Instance, version: str) -> None:
+    document["EngineVersion"] = version

@@ -1,0 +1,9 @@
+"""The statuses of a cluster whose KMS key can't be used. Controllers and billing share them."""
+
+from __future__ import annotations
+
+KEY_INACCESSIBLE_RECOVERABLE = "inaccessible-encryption-credentials-recoverable"
+"""The key can't be used. The cluster can be started again once the key is back (FACTS 11.17)."""
+KEY_INACCESSIBLE = "inaccessible-encryption-credentials"
+"""The key wasn't restored in time. Only the cluster's backups remain."""
+KEY_INACCESSIBLE_STATUSES = frozenset({KEY_INACCESSIBLE_RECOVERABLE, KEY_INACCESSIBLE})
