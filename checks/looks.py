@@ -26,7 +26,7 @@ def cluster_of(region: RegionView, name: str, explanation: str = "") -> Document
     cluster = region.cluster(name)
     if cluster is not None:
         return cluster
-    if new := region.new_name(name):
+    if new := region.find_renamed_cluster(name):
         raise Mistake(
             "renamed",
             f"The cluster `{name}` is called `{new}` now.",

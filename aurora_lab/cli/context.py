@@ -14,8 +14,8 @@ import click
 
 from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.typed import say
+from aurora_lab.course.kernel_connection import find_psql_folder
 from aurora_lab.course.places import CourseError
-from aurora_lab.course.surroundings import tools_folder
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.cleanup import clean_up_orphans
 from aurora_lab.emulator.client.client import RegionError, ReleaseAge
@@ -136,7 +136,7 @@ def lead_here(home: Home, found: RegionInfo, audience: Audience = Audience.NOTEB
     replace_environment(
         os.environ,
         activation_change(
-            home, found, tools_folder(), os.environ, save_secrets=False, audience=audience
+            home, found, find_psql_folder(), os.environ, save_secrets=False, audience=audience
         ).apply(os.environ),
     )
 

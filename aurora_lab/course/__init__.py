@@ -1,1 +1,1 @@
-"""Lessons: build, check, grade, and the notebook side (`from aurora_lab import lab`)."""
+"""The course: lessons, exercises and their checks, and the notebook API (`from aurora_lab import lab`)."""

@@ -1,12 +1,15 @@
-"""Runs the checks, in a child process of the notebook's kernel that is always ready.
+"""Runs checks in a long-lived child process of the notebook's kernel.
 
-So the learner's kernel has neither the checks nor their connection to the region. Each request is a line of JSON:
+This keeps the checks, and their connection to the region, out of the learner's kernel. Each request is a line of
+JSON:
 
     {"op": "about", "lesson": "05"}                        the exercises, without their checks
     {"op": "check", "exercise": "05.1", "evidence": {…}}   a verdict
     {"op": "hint", "exercise": "05.1", "number": 0}        the text of a hint
 
-So is each answer: the result, or {"error": "a sentence"}. The process ends when its input does.
+Each response is a line of JSON too: the result, or {"error": "message"}. The process exits at the end of its input.
+
+A notebook that is being graded gets no such process. Its requests are answered from a file that the grader wrote.
 """
 
 from __future__ import annotations
@@ -19,41 +22,44 @@ import queue
 import subprocess
 import sys
 import threading
-from collections.abc import Callable, Mapping
-from dataclasses import asdict, dataclass
+from collections.abc import Mapping
 from pathlib import Path
-from time import sleep
 from typing import IO, Any
 
-from aurora_lab.course.exercises import Evidence, Exercise, Lesson, Mistake, Passed, load_lesson
+from aurora_lab.course.exercises import Exercise, Lesson, load_lesson
 from aurora_lab.course.places import CourseError, find_places
-from aurora_lab.course.region_view import RegionGoneError, RegionView, SqlError
+from aurora_lab.course.region_view import RegionGoneError, RegionView
+from aurora_lab.course.verdicts import REGION_GONE, Verdict, run_check
 from aurora_lab.emulator.controlplane.home import Home, default_home
 from aurora_lab.emulator.runtime.environment import PYTHON_COMMAND, internal_environment
-from aurora_lab.emulator.runtime.timeouts import StallTimeout, load_factor
+from aurora_lab.emulator.runtime.timeouts import load_factor
 
-SECONDS = 60.0
-"""The limit for a check, on a quiet machine."""
-
-
-class CheckerGoneError(Exception):
-    """The checker's process ended or does not answer; the message says what to do."""
+CHECK_TIMEOUT_SECONDS = 60.0
+"""The time limit for a check on an idle machine."""
 
 
-class Checks:
-    """Answers requests inside the checker's process."""
+class CheckerUnavailableError(Exception):
+    """The checker process exited or doesn't respond. The message says what to do."""
+
+
+class CheckerServer:
+    """Handles requests inside the checker process."""
 
     def __init__(self, home: Home) -> None:
         self.home = home
         self._lessons: dict[str, tuple[dict[Path, float], Lesson]] = {}
         self._view: RegionView | None = None
 
-    def answer(self, request: dict[str, Any]) -> dict[str, Any]:
-        """The answer to one request. Raises CourseError."""
+    def handle_request(self, request: dict[str, Any]) -> dict[str, Any]:
+        """Return the response to a request. Raise CourseError if the request is invalid."""
         operation = request.get("op")
         if operation == "about":
-            return {"exercises": [about(item) for item in self.lesson(request["lesson"]).exercises.values()]}
-        exercise = self.exercise(str(request.get("exercise")))
+            return {
+                "exercises": [
+                    describe_exercise(item) for item in self.get_lesson(request["lesson"]).exercises.values()
+                ]
+            }
+        exercise = self.get_exercise(str(request.get("exercise")))
         if operation == "hint":
             return {"hint": exercise.hints[int(request["number"])], "count": len(exercise.hints)}
         if operation == "check":
@@ -61,41 +67,41 @@ class Checks:
         raise CourseError(f"The checker knows no operation {operation!r}.")
 
     def check(self, exercise: Exercise, evidence: dict[str, Any]) -> Verdict:
-        """The verdict on an exercise in the region's current state."""
+        """Check an exercise against the region's current state."""
         try:
-            view = self.view()
+            view = self.region_view()
         except RegionGoneError as error:
             return Verdict(exercise.id, False, REGION_GONE, str(error), "A running region.")
-        return judge(exercise, view, evidence)
+        return run_check(exercise, view, evidence)
 
-    def exercise(self, identifier: str) -> Exercise:
-        """Raises CourseError."""
-        return self.lesson(identifier.partition(".")[0])[identifier]
+    def get_exercise(self, identifier: str) -> Exercise:
+        """Return an exercise by id. Raise CourseError if there is none."""
+        return self.get_lesson(identifier.partition(".")[0])[identifier]
 
-    def lesson(self, number: str) -> Lesson:
-        """The lesson's checks, read again when one of their files has changed. Raises CourseError."""
+    def get_lesson(self, number: str) -> Lesson:
+        """Return a lesson's checks, reloading them if one of their files has changed. Raises CourseError."""
         places = find_places()
-        path = places.check_file(number)
-        changed = {file: file.stat().st_mtime for file in places.check_files(number)}
-        kept = self._lessons.get(number)
-        if kept is None or kept[0] != changed:
-            kept = self._lessons[number] = (changed, load_lesson(path))
-        return kept[1]
+        path = places.checks_path(number)
+        mtimes = {file: file.stat().st_mtime for file in places.check_files(number)}
+        cached = self._lessons.get(number)
+        if cached is None or cached[0] != mtimes:
+            cached = self._lessons[number] = (mtimes, load_lesson(path))
+        return cached[1]
 
-    def view(self) -> RegionView:
-        """A view of the running region, renewed if the region has restarted."""
+    def region_view(self) -> RegionView:
+        """Return a view of the running region. A new one is created after the region restarts."""
         if self._view is None or self._view.info != self.home.info():
-            self._view = RegionView.of(self.home)
+            self._view = RegionView.from_home(self.home)
         return self._view
 
-    def warm(self) -> None:
-        """Make the first check as quick as the others."""
+    def warm_up(self) -> None:
+        """Load the API client in advance, so that the first check is as fast as later ones."""
         with contextlib.suppress(RegionGoneError):
-            self.view().warm()
+            self.region_view().warm_up()
 
 
-def about(exercise: Exercise) -> dict[str, Any]:
-    """What a notebook needs to know about an exercise."""
+def describe_exercise(exercise: Exercise) -> dict[str, Any]:
+    """Return the exercise's metadata that a notebook needs, as JSON values."""
     prediction = exercise.prediction
     return {
         "id": exercise.id,
@@ -109,82 +115,85 @@ def about(exercise: Exercise) -> dict[str, Any]:
     }
 
 
-def serve(requests: IO[str], answers: IO[str], home: Home) -> None:
-    """Answer requests line by line until the input ends."""
-    checks = Checks(home)
-    threading.Thread(target=checks.warm, daemon=True).start()
+def serve(requests: IO[str], responses: IO[str], home: Home) -> None:
+    """Respond to requests line by line until the input ends."""
+    server = CheckerServer(home)
+    threading.Thread(target=server.warm_up, daemon=True).start()
     for line in requests:
         try:
-            answer = checks.answer(json.loads(line))
+            response = server.handle_request(json.loads(line))
         except CourseError as error:
-            answer = {"error": str(error)}
+            response = {"error": str(error)}
         except Exception as error:
             logging.getLogger(__name__).exception("a request failed")
-            answer = {"error": f"The checker could not answer ({type(error).__name__}: {error})."}
-        answers.write(json.dumps(answer) + "\n")
-        answers.flush()
+            response = {"error": f"The checker could not answer ({type(error).__name__}: {error})."}
+        responses.write(json.dumps(response) + "\n")
+        responses.flush()
 
 
-class Checker:
-    """The notebook's end: starts the process when it's needed, and again if it has ended."""
+class CheckerClient:
+    """The notebook's client of the checker process. It starts and restarts the process on demand."""
 
-    def __init__(self, home: Home, seconds: float = SECONDS) -> None:
+    def __init__(self, home: Home, seconds: float = CHECK_TIMEOUT_SECONDS) -> None:
         self.home = home
-        self.seconds = seconds
+        self.timeout_seconds = seconds
         self._lock = threading.Lock()
         self._process: subprocess.Popen[str] | None = None
         self._lines: queue.Queue[str] = queue.Queue()
 
-    def warm(self) -> None:
-        """Start the process in the background, unless it runs."""
-        if not is_guest(self.home):
+    def warm_up(self) -> None:
+        """Start the process in the background, unless it is running."""
+        if not is_being_graded(self.home):
             with self._lock:
-                self._running()
+                self._ensure_process()
 
     def request(self, **request: Any) -> dict[str, Any]:
-        """The answer to one request. Raises CourseError with the checker's sentence, or CheckerGoneError."""
-        if is_guest(self.home):
-            return answer_guest(self.home, request)
+        """Send a request and return the response.
+
+        Raise CourseError if the checker reports an error, and CheckerUnavailableError if it doesn't respond.
+        """
+        if is_being_graded(self.home):
+            return respond_while_graded(self.home, request)
         with self._lock:
-            answer = self._exchange(json.dumps(request))
-        if "error" in answer:
-            raise CourseError(answer["error"])
-        return answer
+            response = self._send_and_receive(json.dumps(request))
+        if "error" in response:
+            raise CourseError(response["error"])
+        return response
 
     def close(self) -> None:
         with self._lock:
-            self._end()
+            self._stop_process()
 
-    def _exchange(self, line: str) -> dict[str, Any]:
+    def _send_and_receive(self, line: str) -> dict[str, Any]:
         for attempt in (1, 2):
-            process = self._running()
+            process = self._ensure_process()
             assert process.stdin is not None
             try:
                 process.stdin.write(line + "\n")
                 process.stdin.flush()
-                reply = self._lines.get(timeout=self.seconds * load_factor())
+                reply = self._lines.get(timeout=self.timeout_seconds * load_factor())
             except OSError:
                 reply = ""
             except queue.Empty:
-                self._end()
-                raise CheckerGoneError(
+                self._stop_process()
+                raise CheckerUnavailableError(
                     "The check still hasn't answered. Look at `lab.map()`: is the region up? Then run the check again."
                 ) from None
             if reply:
                 return dict(json.loads(reply))
-            self._end()
+            self._stop_process()
             if attempt == 2:
                 break
-        raise CheckerGoneError(
+        raise CheckerUnavailableError(
             "The checker's process ended twice. Restart the kernel and run the check again."
         )
 
-    def _running(self) -> subprocess.Popen[str]:
+    def _ensure_process(self) -> subprocess.Popen[str]:
         if self._process is None or self._process.poll() is not None:
-            self._end()
-            log = self.home.folder / "course" / "checker.log"
-            log.parent.mkdir(parents=True, exist_ok=True)
-            with log.open("a") as errors:
+            self._stop_process()
+            log_path = self.home.folder / "course" / "checker.log"
+            log_path.parent.mkdir(parents=True, exist_ok=True)
+            with log_path.open("a") as errors:
                 self._process = subprocess.Popen(
                     [*PYTHON_COMMAND, "-m", "aurora_lab.course.checker", str(self.home.folder)],
                     env=internal_environment(os.environ),
@@ -192,14 +201,16 @@ class Checker:
                     stdout=subprocess.PIPE,
                     stderr=errors,
                     text=True,
-                    # Not in the kernel's group: an interrupt of a cell must not end the checker.
+                    # Leave the kernel's process group, so that interrupting a cell doesn't kill the checker.
                     start_new_session=True,
                 )
             self._lines = queue.Queue()
-            threading.Thread(target=_pump, args=(self._process.stdout, self._lines), daemon=True).start()
+            threading.Thread(
+                target=_enqueue_lines, args=(self._process.stdout, self._lines), daemon=True
+            ).start()
         return self._process
 
-    def _end(self) -> None:
+    def _stop_process(self) -> None:
         process, self._process = self._process, None
         if process is None:
             return
@@ -213,140 +224,38 @@ class Checker:
             process.wait()
 
 
-def _pump(lines: IO[str] | None, into: queue.Queue[str]) -> None:
-    """Pass on the process's answers; an empty line says that it has ended."""
+def _enqueue_lines(lines: IO[str] | None, responses: queue.Queue[str]) -> None:
+    """Copy the process's output to a queue. An empty string marks the end."""
     if lines is not None:
         with lines:
             for line in lines:
-                into.put(line)
-    into.put("")
+                responses.put(line)
+    responses.put("")
 
 
 def main() -> None:
-    """Serve requests on standard input and output; a check that prints does not disturb the answers."""
+    """Serve requests on stdin and stdout. Anything that a check prints goes to stderr."""
     logging.basicConfig(level=logging.WARNING, format="%(asctime)s %(name)s %(message)s")
     home = Home(Path(sys.argv[1])) if len(sys.argv) > 1 else Home(default_home())
-    answers = os.fdopen(os.dup(1), "w", encoding="utf-8")
+    responses = os.fdopen(os.dup(1), "w", encoding="utf-8")
     os.dup2(2, 1)
-    serve(sys.stdin, answers, home)
+    serve(sys.stdin, responses, home)
 
 
-# Runs one check, and returns the result as plain data, for the notebook's checker and for the grader.
-
-log = logging.getLogger(__name__)
-REGION_GONE = "region-gone"
-CHECK_BROKE = "check-broke"
-CHECK_FAILED_ITSELF = "This check itself failed"
-"""How the card of such a check begins."""
-TOO_SLOW = "too-slow"
-"""A graded cell was stopped, because it had run out of time."""
-NOT_AVAILABLE = "not-available"
-"""The mistake's name in checks if something isn't available yet."""
-
-
-@dataclass(frozen=True, slots=True)
-class Verdict:
-    """The result of a check, ready to be sent between processes."""
-
-    exercise: str
-    passed: bool
-    name: str
-    """The mistake's name; empty after a pass."""
-    seen: str
-    expected: str = ""
-    explanation: str = ""
-
-    def as_dict(self) -> dict[str, Any]:
-        return asdict(self)
-
-
-STARTING = ("", "57P01", "57P03")
-"""No server answered, or it's going down or coming up."""
-PATIENCE_SECONDS = 3.0
-"""How long to wait for a server that is starting, which takes a few tenths of a second."""
-CHANGE_SECONDS = 20.0
-"""How long nothing may move in a change that is under way: a busy computer must not decide about an answer."""
-
-
-def judge(exercise: Exercise, region: Any, evidence: Evidence) -> Verdict:
-    """The verdict of an exercise's check. Raises nothing: what goes wrong is a verdict too."""
-    try:
-        passed = _patiently(lambda: exercise.check(region, evidence), region)
-    except Mistake as mistake:
-        why = exercise.explain(mistake)
-        if mistake.name == NOT_AVAILABLE:
-            why = _known(region, "problems") or why
-        why = " ".join(filter(None, (why, _known(region, "closed"))))
-        return Verdict(exercise.id, False, mistake.name, mistake.seen, mistake.expected, why)
-    except RegionGoneError as error:
-        return Verdict(exercise.id, False, REGION_GONE, str(error), "A running region.")
-    except SqlError as error:
-        return Verdict(
-            exercise.id,
-            False,
-            "database-refused",
-            f"The database refused the check's query: {error}",
-            "Instances that are available and answer.",
-            _known(region, "problems")
-            or "Look at `lab.map()`. An instance may be starting or failing over: try again in a moment.",
-        )
-    except Exception as error:
-        log.exception("the check of %s broke", exercise.id)
-        return Verdict(
-            exercise.id,
-            False,
-            CHECK_BROKE,
-            f"{CHECK_FAILED_ITSELF} ({type(error).__name__}: {error}).",
-            "A check that can answer.",
-            "This is not your mistake. Run the check again; if it fails again, report this sentence.",
-        )
-    return Verdict(exercise.id, True, "", passed.seen)
-
-
-def _known(region: Any, what: str) -> str:
-    """What the region's `problems`, `changes` or `closed` returns, as one text."""
-    try:
-        return " ".join(getattr(region, what)())
-    except (AttributeError, RegionGoneError, SqlError):  # a test's double, or an older region
-        return ""
-
-
-def _patiently(check: Callable[[], Passed], region: Any) -> Passed:
-    """Check again if something wasn't ready yet, which is safe because checks only read."""
-    starting, changing = StallTimeout(PATIENCE_SECONDS), StallTimeout(CHANGE_SECONDS)
-    while True:
-        try:
-            return check()
-        except SqlError as error:
-            if error.sqlstate not in STARTING or starting.expired(str(error)):
-                raise
-        except Mistake as mistake:
-            if mistake.name != NOT_AVAILABLE:
-                raise
-            # A change ends by itself, unless something keeps servers from running.
-            changes = _known(region, "changes")
-            if not changes or _known(region, "problems") or changing.expired((mistake.seen, changes)):
-                raise
-        sleep(0.1)
-
-
-# Answers a notebook's requests while it's graded, in place of the checker's process.
-
-
-def desk_file(home: Home) -> Path:
-    """Exists only in a guest's home. Has what a notebook may know about the exercises."""
+def grading_info_path(home: Home) -> Path:
+    """Return the path of the exercises' metadata. The file exists only in the home of a graded notebook."""
     return home.folder / "course" / "graded.json"
 
 
-def is_guest(home: Home) -> bool:
-    """Whether this is the home of a notebook that is being graded."""
-    return desk_file(home).is_file()
+def is_being_graded(home: Home) -> bool:
+    """Return whether the home belongs to a notebook that a grader is running."""
+    return grading_info_path(home).is_file()
 
 
-def answer_guest(home: Home, request: Mapping[str, Any]) -> dict[str, Any]:
-    """The exercises, if the request is `about`. Raises CourseError with the answer to any other request."""
+def respond_while_graded(home: Home, request: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the exercises for an "about" request. For any other, raise CourseError with a note for the learner."""
     if request.get("op") == "about":
-        return dict(json.loads(desk_file(home).read_text()))
+        return dict(json.loads(grading_info_path(home).read_text()))
     raise CourseError("Noted. This notebook is being graded: the grader decides, outside of it.")
 
 

@@ -1,10 +1,10 @@
-"""Brings a region to the start of a lesson, or of one of its exercises.
+"""Resets a region to the start of a lesson, or of one of its exercises.
 
-It removes all clusters, and creates what the lesson starts with. For an exercise, it then runs the solved lesson up to
-there.
+It deletes all clusters and creates the lesson's initial resources. For an exercise, it then runs the solved lesson up
+to that exercise.
 
-Nobody loses anything that they have done: what's solved stays solved, and answers, predictions and hints stay as they
-are. The solution's predictions aren't made, since they would count as the learner's.
+The learner's progress, answers, predictions and hints are preserved. The solution's predictions aren't run, because
+they would count as the learner's.
 """
 
 from __future__ import annotations
@@ -17,56 +17,56 @@ import boto3  # type: ignore[import-untyped]
 from botocore.exceptions import BotoCoreError, ClientError
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.answers import restore
+from aurora_lab.course.answers import merge_answers
 from aurora_lab.course.exercises import Lesson
+from aurora_lab.course.kernel_runner import KernelRunner
+from aurora_lab.course.lesson_source import strip_solution_markers
 from aurora_lab.course.notebooks import Notebook, NotebookError
-from aurora_lab.course.places import CourseError, Places
-from aurora_lab.course.plaintext import Runner
-from aurora_lab.course.source import only_solution
+from aurora_lab.course.places import CourseError, CoursePaths
 
-Say = Callable[[str], None]
+Reporter = Callable[[str], None]
 
 
-def clusters(rds: Any) -> list[str]:
-    """The identifiers of the region's clusters. Raises CourseError."""
+def list_cluster_ids(rds: Any) -> list[str]:
+    """Return the identifiers of the region's DB clusters. Raises CourseError."""
     try:
         return [item["DBClusterIdentifier"] for item in rds.describe_db_clusters()["DBClusters"]]
     except (BotoCoreError, ClientError) as error:
         raise CourseError(f"The region does not say which clusters it has ({error}).") from error
 
 
-def clients() -> tuple[Any, Any]:
-    """Clients for RDS and DSQL in the region that this process's environment leads to."""
+def create_clients() -> tuple[Any, Any]:
+    """Return RDS and DSQL clients for the region that the process's environment points to."""
     return boto3.client("rds"), boto3.client("dsql")
 
 
-def dsql_clusters(dsql: Any) -> list[str]:
-    """The identifiers of the region's DSQL clusters. Raises CourseError."""
+def list_dsql_cluster_ids(dsql: Any) -> list[str]:
+    """Return the identifiers of the region's DSQL clusters. Raises CourseError."""
     try:
         return [item["identifier"] for item in dsql.list_clusters()["clusters"]]
     except (BotoCoreError, ClientError) as error:
         raise CourseError(f"The region does not say which clusters it has ({error}).") from error
 
 
-def remove_dsql_clusters(dsql: Any, say: Say) -> None:
+def delete_dsql_clusters(dsql: Any, report: Reporter) -> None:
     """Delete every DSQL cluster, and wait until they are gone. Raises CourseError."""
-    for identifier in dsql_clusters(dsql):
-        say(f"Removing the DSQL cluster {identifier} ...")
+    for identifier in list_dsql_cluster_ids(dsql):
+        report(f"Removing the DSQL cluster {identifier} ...")
         try:
-            found = dsql.get_cluster(identifier=identifier)
-            if found["status"] == "PENDING_SETUP":
-                _delete_dsql(dsql, identifier)
+            cluster = dsql.get_cluster(identifier=identifier)
+            if cluster["status"] == "PENDING_SETUP":
+                _delete_dsql_cluster(dsql, identifier)
             else:
-                # Its peers go with it: linked clusters are one database.
-                for arn in found.get("multiRegionProperties", {}).get("clusters", [found["arn"]]):
+                # Delete its peers too, because linked clusters form one database.
+                for arn in cluster.get("multiRegionProperties", {}).get("clusters", [cluster["arn"]]):
                     region, name = arn.split(":")[3], arn.rpartition("/")[2]
-                    _delete_dsql(boto3.client("dsql", region_name=region), name)
+                    _delete_dsql_cluster(boto3.client("dsql", region_name=region), name)
             dsql.get_waiter("cluster_not_exists").wait(identifier=identifier)
         except (BotoCoreError, ClientError) as error:
             raise CourseError(f"The DSQL cluster {identifier} could not be removed ({error}).") from error
 
 
-def _delete_dsql(dsql: Any, identifier: str) -> None:
+def _delete_dsql_cluster(dsql: Any, identifier: str) -> None:
     status = dsql.get_cluster(identifier=identifier)["status"]
     if status == "PENDING_DELETE":
         return
@@ -76,12 +76,12 @@ def _delete_dsql(dsql: Any, identifier: str) -> None:
     dsql.delete_cluster(identifier=identifier)
 
 
-def remove_clusters(rds: Any, say: Say) -> None:
+def delete_clusters(rds: Any, report: Reporter) -> None:
     """Delete every cluster with its instances and endpoints, and wait until they are gone. Raises CourseError."""
-    for name in clusters(rds):
-        say(f"Removing the cluster {name} ...")
+    for name in list_cluster_ids(rds):
+        report(f"Removing the cluster {name} ...")
         try:
-            _remove(rds, name)
+            _delete_cluster(rds, name)
         except (BotoCoreError, ClientError) as error:
             raise CourseError(
                 f"The cluster {name} could not be removed ({error}). Look at `aurora-lab status`, and run the "
@@ -89,25 +89,25 @@ def remove_clusters(rds: Any, say: Say) -> None:
             ) from error
 
 
-def _remove(rds: Any, name: str) -> None:
+def _delete_cluster(rds: Any, name: str) -> None:
     cluster = rds.describe_db_clusters(DBClusterIdentifier=name)["DBClusters"][0]
-    # Without its KMS key, it won't become available, but can be deleted as it is.
-    lost = cluster["Status"].startswith("inaccessible")
+    # Without its KMS key, a cluster never becomes available, but it can still be deleted.
+    is_inaccessible = cluster["Status"].startswith("inaccessible")
     if cluster["Status"] == "stopped":
         rds.start_db_cluster(DBClusterIdentifier=name)
-    if not lost:
+    if not is_inaccessible:
         rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=name)
     if cluster.get("DeletionProtection"):
         rds.modify_db_cluster(DBClusterIdentifier=name, DeletionProtection=False, ApplyImmediately=True)
     for endpoint in rds.describe_db_cluster_endpoints(DBClusterIdentifier=name)["DBClusterEndpoints"]:
         if endpoint["EndpointType"] == "CUSTOM":
-            custom = endpoint["DBClusterEndpointIdentifier"]
-            rds.delete_db_cluster_endpoint(DBClusterEndpointIdentifier=custom)
-    # The readers first: deleting a writer that has readers causes a failover.
+            endpoint_id = endpoint["DBClusterEndpointIdentifier"]
+            rds.delete_db_cluster_endpoint(DBClusterEndpointIdentifier=endpoint_id)
+    # Delete the readers first, because deleting a writer that has readers causes a failover.
     members = sorted(cluster["DBClusterMembers"], key=lambda member: member["IsClusterWriter"])
     instances = [member["DBInstanceIdentifier"] for member in members]
     for instance in instances:
-        if not lost:
+        if not is_inaccessible:
             rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier=instance)
         rds.delete_db_instance(DBInstanceIdentifier=instance)
     for instance in instances:
@@ -116,48 +116,48 @@ def _remove(rds: Any, name: str) -> None:
     rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier=name)
 
 
-def begin(lesson: Lesson, runner: Runner) -> None:
-    """Run the cell that creates what a lesson starts with, if it has one, and end the runner. Raises CourseError."""
+def run_lesson_setup(lesson: Lesson, runner: KernelRunner) -> None:
+    """Run the lesson's setup cell, if it has one, and close the runner. Raise CourseError if the cell fails."""
     try:
-        good = not lesson.begin or runner.run(lesson.begin)
+        succeeded = not lesson.setup_cell or runner.run(lesson.setup_cell)
     finally:
         runner.close()
-    if not good:
+    if not succeeded:
         raise CourseError(
             f"What lesson {lesson.id} starts from could not be made. Look at `aurora-lab status`, and run the "
             "command again."
         )
 
 
-def solved_until(places: Places, exercise: str) -> list[Notebook]:
-    """The code cells of the solved lesson before an exercise's answer. Raises CourseError."""
+def solved_cells_before(places: CoursePaths, exercise: str) -> list[Notebook]:
+    """Return the solved lesson's code cells that precede an exercise. Raises CourseError."""
     number = exercise.partition(".")[0]
-    path = places.source(number).with_suffix(".ipynb")
-    found: list[Notebook] = []
+    path = places.source_path(number).with_suffix(".ipynb")
+    cells: list[Notebook] = []
     for cell in notebooks.read(path).cells:
-        mark = notebooks.mark(cell)
+        mark = notebooks.cell_mark(cell)
         if mark.get("exercise") == exercise:
-            return found
+            return cells
         if cell.cell_type == "code" and mark.get("role") in ("given", "answer"):
-            cell.source = only_solution(cell.source)
-            found.append(cell)
+            cell.source = strip_solution_markers(cell.source)
+            cells.append(cell)
     raise CourseError(f"Lesson {number} has no exercise {exercise}.")
 
 
-def run_until(cells: list[Notebook], runner: Runner, say: Say) -> None:
-    """Run the solved cells, and end the runner. Some cells fail, since they show a failure."""
+def run_solved_cells(cells: list[Notebook], runner: KernelRunner, report: Reporter) -> None:
+    """Run the cells and close the runner. Errors are ignored, because some cells demonstrate a failure."""
     try:
         for cell in cells:
-            exercise = notebooks.mark(cell).get("exercise", "")
-            if exercise and notebooks.mark(cell)["role"] == "answer":
-                say(f"Doing {exercise} ...")
+            exercise = notebooks.cell_mark(cell).get("exercise", "")
+            if exercise and notebooks.cell_mark(cell)["role"] == "answer":
+                report(f"Doing {exercise} ...")
             runner.run(cell.source)
     finally:
         runner.close()
 
 
-def reload_first(exercise: str) -> str:
-    """How to go on in a notebook that was open meanwhile."""
+def reload_instructions(exercise: str) -> str:
+    """Return the steps for continuing in a notebook that was open during the checkpoint."""
     steps = "File > Reload Notebook from Disk (if JupyterLab asks: Revert), then Kernel > Restart Kernel"
     return (
         f"{steps}, then `from aurora_lab import lab; lab.resume()` in a new cell."
@@ -166,44 +166,52 @@ def reload_first(exercise: str) -> str:
     )
 
 
-def fill_in(path: Path, lesson: Path, cells: list[Notebook], solved: Collection[str]) -> str:
-    """A learner's notebook with the solved answers where there are none; empty if there's nothing to fill in.
+def fill_in_solutions(path: Path, lesson: Path, cells: list[Notebook], solved: Collection[str]) -> str:
+    """Return a learner's notebook as JSON with solutions in its unanswered cells, or "" if nothing changes.
 
-    The learner's own answers stay. Below one that isn't solved yet, the solution is shown. Raises NotebookError.
+    The learner's answers are kept. If one hasn't passed yet, the solution is shown below it. Raises NotebookError.
     """
     notebook = notebooks.read(path)
     try:
-        own = _answered(notebook, notebooks.read(lesson))
+        answered = _answered_exercises(notebook, notebooks.read(lesson))
     except (AttributeError, KeyError, TypeError, ValueError) as error:
         raise NotebookError(f"{path.name} has cells that no notebook has.") from error
     answers = {
-        mark["exercise"]: cell.source for cell in cells if "exercise" in (mark := notebooks.mark(cell))
+        mark["exercise"]: cell.source for cell in cells if "exercise" in (mark := notebooks.cell_mark(cell))
     }
-    there = {cell.get("id") for cell in notebook.cells}
+    cell_ids = {cell.get("id") for cell in notebook.cells}
     before, filled = notebooks.dumps(notebook), []
     for cell in notebook.cells:
         filled.append(cell)
-        mark = notebooks.mark(cell)
+        mark = notebooks.cell_mark(cell)
         exercise = mark.get("exercise", "")
         if mark.get("role") != "answer" or exercise not in answers or exercise in solved:
             continue
-        if exercise not in own:
-            notebooks.fill_in(cell, answers[exercise])
-        elif (shown := f"solution-{exercise.replace('.', '-')}") not in there:
+        if exercise not in answered:
+            notebooks.set_checkpoint_answer(cell, answers[exercise])
+        elif (solution_id := f"solution-{exercise.replace('.', '-')}") not in cell_ids:
             text = f"This is how the lesson solves {exercise}:\n\n```\n{answers[exercise]}\n```"
-            filled.append(notebooks.prose(text, shown))
+            filled.append(notebooks.new_markdown_cell(text, solution_id))
     notebook.cells = filled
     after = notebooks.dumps(notebook)
     return "" if after == before else after
 
 
-def _answered(notebook: Notebook, handed_out: Notebook) -> set[str]:
-    """The exercises with an answer of the learner's own, right or wrong, as the grader finds it."""
+def _answered_exercises(notebook: Notebook, original: Notebook) -> set[str]:
+    """Return the exercises for which the grader would find an answer by the learner, right or wrong."""
 
-    def words(each: Notebook) -> dict[str, list[str]]:
-        blocks = restore(each, handed_out)
+    def tokens_by_exercise(submission: Notebook) -> dict[str, list[str]]:
+        blocks = merge_answers(submission, original)
         return {block.exercise: " ".join(cell.source for cell in block.answer).split() for block in blocks}
 
-    bare = words(handed_out)
-    filled = {notebooks.mark(cell).get("exercise") for cell in notebook.cells if notebooks.is_filled_in(cell)}
-    return {name for name, answer in words(notebook).items() if answer not in ([], bare[name])} - filled
+    blank_answers = tokens_by_exercise(original)
+    filled = {
+        notebooks.cell_mark(cell).get("exercise")
+        for cell in notebook.cells
+        if notebooks.has_checkpoint_answer(cell)
+    }
+    return {
+        name
+        for name, answer in tokens_by_exercise(notebook).items()
+        if answer not in ([], blank_answers[name])
+    } - filled

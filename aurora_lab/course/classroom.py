@@ -1,6 +1,6 @@
-"""Shows where a class is, from the record in each learner's region. Their JupyterLabs needn't run.
+"""Reports a class's progress from the records in each learner's home. Their JupyterLabs needn't be running.
 
-The teacher sees each learner (`as_json`), and the room only how many there are (`for_the_room`).
+The teacher sees each learner (`teacher_view_json`). The class sees only totals (`projector_view_json`).
 """
 
 from __future__ import annotations
@@ -15,145 +15,159 @@ from itertools import zip_longest
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.course.places import Entry, find_places, read_catalog
-from aurora_lab.course.progress import LessonRecord
-from aurora_lab.course.shift.record import Night, lately
+from aurora_lab.course.lesson_record import LessonRecord
+from aurora_lab.course.places import CatalogEntry, find_places, read_catalog
+from aurora_lab.course.shift.record import ShiftRecord, load_recent_shift
 from aurora_lab.emulator.client.client import RegionError, stop_region
 from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.moved import old_names
 
-REGION = "region"
-"""The region's folder in a learner's folder."""
-TEACHER = "teacher"
-"""The hub's user who isn't a learner."""
+HOME_FOLDER_NAME = "region"
+"""The name of the region's home inside a learner's folder."""
+TEACHER_USER = "teacher"
+"""The JupyterHub user who isn't a learner."""
 STUCK_SECONDS = 600
-"""Learners may need help if they have tried nothing for this long,"""
-STUCK_TRIES = 5
-"""or have failed this often."""
-NIGHT_SECONDS = 12 * 3600
-"""A night on call is shown for so long after its last minute."""
+"""A learner who has tried nothing for this long may need help."""
+STUCK_FAILURES = 5
+"""A learner who has failed an exercise this often may need help."""
+MAX_SHIFT_AGE_SECONDS = 12 * 3600
+"""How long a shift is shown after its last update."""
 
 
 class NoClassError(Exception):
-    """There is no class where one was looked for; the message says what to do."""
+    """The class or lesson wasn't found. The message says what to do."""
 
 
+@old_names(at="last_attempt_at")
 @dataclass(frozen=True, slots=True)
-class Try:
+class Attempts:
+    """A summary of one learner's attempts at one exercise."""
+
     passed: bool
-    failed: int
-    """How many tries failed."""
-    mistake: str
-    """The last mistake; empty if there was none."""
+    failures: int
+    last_mistake: str
+    """The mistake's name; empty if there was none."""
     prediction: str
-    at: str = ""
-    """The time of the last try; empty in records of earlier releases."""
+    last_attempt_at: str = ""
+    """Empty in the records of earlier releases."""
 
 
+@old_names(at="current_exercise", done="is_done", night="shift")
 @dataclass(frozen=True, slots=True)
-class Learner:
+class LearnerStatus:
     name: str
-    tries: dict[str, Try]
-    """By the exercise's id; only those that were begun."""
+    attempts: dict[str, Attempts]
+    """By exercise id, for the exercises that the learner has started."""
     idle_seconds: float | None
-    """Since the last try; None if there was none."""
-    done: bool = False
-    """Whether the lesson is done. Exercises for learners with time left don't count."""
-    night: Night | None = None
-    """The learner's night on call, if it's one of today."""
+    """The time since the last attempt; None if there was none."""
+    is_done: bool = False
+    """Whether the lesson is done. Optional exercises don't count."""
+    shift: ShiftRecord | None = None
+    """The learner's shift, if it is recent."""
 
     @property
-    def at(self) -> str:
+    def current_exercise(self) -> str:
         """The exercise that was tried last; empty if none was."""
-        tried = {name: each for name, each in self.tries.items() if each.passed or each.failed}
-        return max(tried, key=lambda name: (tried[name].at, name), default="")
+        tried = {
+            name: attempts for name, attempts in self.attempts.items() if attempts.passed or attempts.failures
+        }
+        return max(tried, key=lambda name: (tried[name].last_attempt_at, name), default="")
 
     @property
-    def stuck(self) -> bool:
+    def is_stuck(self) -> bool:
         """Whether the learner has tried nothing for long, or has failed too often."""
-        if self.done or self.idle_seconds is None:
+        if self.is_done or self.idle_seconds is None:
             return False
-        last = self.tries.get(self.at)
-        in_vain = last is not None and not last.passed and last.failed >= STUCK_TRIES
-        return in_vain or self.idle_seconds > STUCK_SECONDS
+        last = self.attempts.get(self.current_exercise)
+        failed_too_often = last is not None and not last.passed and last.failures >= STUCK_FAILURES
+        return failed_too_often or self.idle_seconds > STUCK_SECONDS
 
 
-def homes(folder: Path) -> dict[str, Home]:
-    """Each learner's region by name. Raises NoClassError."""
-    found = {name: home for name, home in _all_homes(folder).items() if name != TEACHER}
-    if not found:
+def learner_homes(folder: Path) -> dict[str, Home]:
+    """Return each learner's home by name. Raise NoClassError if there are none."""
+    by_name = {name: home for name, home in _all_homes(folder).items() if name != TEACHER_USER}
+    if not by_name:
         raise NoClassError(
-            f"There is no learner's region in {folder}: none is called {folder / '*' / REGION}."
+            f"There is no learner's region in {folder}: none is called {folder / '*' / HOME_FOLDER_NAME}."
         )
-    return found
+    return by_name
 
 
-def end_regions(folder: Path) -> None:
-    """End every learner's region: a checkpoint also starts those of learners who are signed out.
+def stop_regions(folder: Path) -> None:
+    """Stop every region of the class, including those that a checkpoint started for learners who are signed out.
 
-    It ends one after the other, because the hub calls this at its exit, when Python starts no more threads.
+    They are stopped sequentially, because the hub calls this at exit, when Python can't start threads.
     """
     for name, home in _all_homes(folder).items():
         try:
             stop_region(home)
         except RegionError as error:
-            sys.stderr.write(f"The region of {name} goes on: {error}\n")
+            sys.stderr.write(f"The region of {name} is still running: {error}\n")
 
 
 def _all_homes(folder: Path) -> dict[str, Home]:
-    return {path.parent.name: Home(path) for path in sorted(folder.glob(f"*/{REGION}")) if path.is_dir()}
+    return {
+        path.parent.name: Home(path) for path in sorted(folder.glob(f"*/{HOME_FOLDER_NAME}")) if path.is_dir()
+    }
 
 
-def current_lesson(learners: Iterable[Home], entries: Sequence[Entry]) -> str:
-    """The lesson that somebody worked on last, or else the first one."""
-    newest = [(path.stat().st_mtime, path.stem) for home in learners for path in _records(home)]
+def current_lesson(learners: Iterable[Home], entries: Sequence[CatalogEntry]) -> str:
+    """Return the lesson that any learner worked on last, or else the first lesson."""
+    newest = [(path.stat().st_mtime, path.stem) for home in learners for path in _record_paths(home)]
     return max(newest)[1].removeprefix("lesson-") if newest else entries[0].number
 
 
-def chosen(asked: str, learners: Iterable[Home], entries: Sequence[Entry]) -> Entry:
-    """The lesson by its number as typed, such as `5`; without a number, the current one. Raises NoClassError."""
-    number = asked.strip().zfill(2) if asked.strip() else current_lesson(learners, entries)
+def select_lesson(requested: str, learners: Iterable[Home], entries: Sequence[CatalogEntry]) -> CatalogEntry:
+    """Return the lesson for a number as typed, such as `5`, or the current lesson if blank. Raises NoClassError."""
+    number = requested.strip().zfill(2) if requested.strip() else current_lesson(learners, entries)
     for entry in entries:
         if entry.number == number:
             return entry
     raise NoClassError(
-        f"There is no lesson {asked.strip()}. There are {entries[0].number} to {entries[-1].number}."
+        f"There is no lesson {requested.strip()}. There are {entries[0].number} to {entries[-1].number}."
     )
 
 
-def look(folder: Path, lesson: str) -> list[Learner]:
-    """The class as it is now. Raises NoClassError."""
-    entry = next((each for each in read_catalog(find_places().lessons) if each.number == lesson), None)
-    return [_learner(name, home, lesson, entry) for name, home in homes(folder).items()]
+def read_class_status(folder: Path, lesson: str) -> list[LearnerStatus]:
+    """Return each learner's status in a lesson. Raises NoClassError."""
+    entry = next(
+        (candidate for candidate in read_catalog(find_places().lessons) if candidate.number == lesson), None
+    )
+    return [_read_learner_status(name, home, lesson, entry) for name, home in learner_homes(folder).items()]
 
 
-def predictions(learners: Iterable[Learner], exercise: str) -> Counter[str]:
-    """How many learners have predicted each letter."""
+def count_predictions(learners: Iterable[LearnerStatus], exercise: str) -> Counter[str]:
+    """Count the learners who predicted each letter."""
     return Counter(
-        found.prediction
+        attempts.prediction
         for learner in learners
-        if (found := learner.tries.get(exercise)) is not None and found.prediction
+        if (attempts := learner.attempts.get(exercise)) is not None and attempts.prediction
     )
 
 
-def as_json(learners: Sequence[Learner], entry: Entry) -> str:
-    """The class for a page: a row for each learner, a column for each exercise."""
+def teacher_view_json(learners: Sequence[LearnerStatus], entry: CatalogEntry) -> str:
+    """Return the data for the teacher's page: a row for each learner and a column for each exercise."""
     rows = [
         {
             "name": learner.name,
-            "stuck": learner.stuck,
-            "done": learner.done,
-            "at": learner.at,
+            "stuck": learner.is_stuck,
+            "done": learner.is_done,
+            "at": learner.current_exercise,
             "minutes": None if learner.idle_seconds is None else int(learner.idle_seconds // 60),
             "tries": {
-                exercise: {"passed": one.passed, "failed": one.failed, "mistake": one.mistake}
-                for exercise, one in learner.tries.items()
+                exercise: {
+                    "passed": attempts.passed,
+                    "failed": attempts.failures,
+                    "mistake": attempts.last_mistake,
+                }
+                for exercise, attempts in learner.attempts.items()
             },
-            "night": learner.night
+            "night": learner.shift
             and {
-                "income": learner.night.income,
-                "earned": learner.night.earned,
-                "fixed": sum(each.fixed for each in learner.night.outcomes),
-                "of": learner.night.planned,
+                "income": learner.shift.income,
+                "earned": learner.shift.earned,
+                "fixed": sum(outcome.fixed for outcome in learner.shift.outcomes),
+                "of": learner.shift.planned,
             },
         }
         for learner in learners
@@ -164,69 +178,73 @@ def as_json(learners: Sequence[Learner], entry: Entry) -> str:
             "notebook": entry.path.name,
             "exercises": entry.exercises,
             "learners": rows,
-            "predictions": _all_predictions(learners, entry),
+            "predictions": _predictions_by_exercise(learners, entry),
         }
     )
 
 
-def for_the_room(learners: Sequence[Learner], entry: Entry) -> str:
-    """The class for a page that everybody sees: how many have solved and predicted what, and no names.
+def projector_view_json(learners: Sequence[LearnerStatus], entry: CatalogEntry) -> str:
+    """Return the data for the page that the class sees: counts of passes and predictions, without names.
 
-    It also has what all of them together have earned in each minute of a night on call.
+    It also contains the class's total income for each minute of a shift.
     """
     return json.dumps(
         {
             "lesson": f"{entry.number} {entry.title}",
             "learners": len(learners),
             "solved": {
-                exercise: sum(exercise in each.tries and each.tries[exercise].passed for each in learners)
+                exercise: sum(
+                    exercise in learner.attempts and learner.attempts[exercise].passed for learner in learners
+                )
                 for exercise in entry.exercises
             },
-            "predictions": _all_predictions(learners, entry),
-            "income": _all_income(learners),
+            "predictions": _predictions_by_exercise(learners, entry),
+            "income": _total_income(learners),
         }
     )
 
 
-def _all_income(learners: Iterable[Learner]) -> list[list[int]]:
-    """For each minute of a night, what the whole class has earned, and what it could have earned."""
-    nights = [learner.night.income for learner in learners if learner.night]
-    minutes = zip_longest(*nights, fillvalue=(0, 0))
+def _total_income(learners: Iterable[LearnerStatus]) -> list[list[int]]:
+    """Return the class's actual and expected income for each minute of a shift."""
+    incomes = [learner.shift.income for learner in learners if learner.shift]
+    minutes = zip_longest(*incomes, fillvalue=(0, 0))
     return [[sum(column) for column in zip(*minute, strict=True)] for minute in minutes]
 
 
-def _all_predictions(learners: Sequence[Learner], entry: Entry) -> dict[str, dict[str, int]]:
-    found = {exercise: predictions(learners, exercise) for exercise in entry.exercises}
-    return {exercise: dict(sorted(many.items())) for exercise, many in found.items() if many}
+def _predictions_by_exercise(
+    learners: Sequence[LearnerStatus], entry: CatalogEntry
+) -> dict[str, dict[str, int]]:
+    by_exercise = {exercise: count_predictions(learners, exercise) for exercise in entry.exercises}
+    return {exercise: dict(sorted(counts.items())) for exercise, counts in by_exercise.items() if counts}
 
 
-def _records(home: Home) -> list[Path]:
+def _record_paths(home: Home) -> list[Path]:
     return list((home.folder / "course").glob("lesson-[0-9][0-9].json"))
 
 
-def _worked_in(home: Home, record: Path) -> bool:
-    return LessonRecord(home, record.stem.removeprefix("lesson-")).is_worked_in()
+def _has_activity(home: Home, record: Path) -> bool:
+    return LessonRecord(home, record.stem.removeprefix("lesson-")).has_activity()
 
 
-def _learner(name: str, home: Home, lesson: str, entry: Entry | None) -> Learner:
+def _read_learner_status(name: str, home: Home, lesson: str, entry: CatalogEntry | None) -> LearnerStatus:
     record = LessonRecord(home, lesson)
-    tries = {exercise: _try(entry) for exercise, entry in sorted(record.all().items())}
-    moved = [path.stat().st_mtime for path in _records(home) if _worked_in(home, path)]
-    idle = max(0.0, time.time() - max(moved)) if moved else None
-    passed = [exercise for exercise, one in tries.items() if one.passed]
-    done = entry is not None and bool(entry.exercises) and not entry.due(passed)
-    return Learner(name, tries, idle, done, lately(home, NIGHT_SECONDS))
+    attempts = {exercise: _parse_attempts(entry) for exercise, entry in sorted(record.entries().items())}
+    mtimes = [path.stat().st_mtime for path in _record_paths(home) if _has_activity(home, path)]
+    idle = max(0.0, time.time() - max(mtimes)) if mtimes else None
+    passed = [exercise for exercise, summary in attempts.items() if summary.passed]
+    done = entry is not None and bool(entry.exercises) and not entry.unsolved_required(passed)
+    return LearnerStatus(name, attempts, idle, done, load_recent_shift(home, MAX_SHIFT_AGE_SECONDS))
 
 
-def _try(entry: dict[str, Any]) -> Try:
+def _parse_attempts(entry: dict[str, Any]) -> Attempts:
     mistakes, last = entry.get("mistakes"), entry.get("last")
     failed = entry.get("tries", 0)
-    if not isinstance(last, dict):  # an earlier release counted them, and no more
-        often = (
+    if not isinstance(last, dict):  # earlier releases stored only a count for each mistake
+        most_common = (
             max(mistakes, key=lambda name: mistakes[name]) if isinstance(mistakes, dict) and mistakes else ""
         )
-        last = {"mistake": often}
-    return Try(
+        last = {"mistake": most_common}
+    return Attempts(
         "passed" in entry,
         failed if isinstance(failed, int) else 0,
         str(last.get("mistake", "")),

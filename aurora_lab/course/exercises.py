@@ -1,6 +1,6 @@
-"""Defines exercises: a check that looks from outside, hints that come one by one, known wrong answers.
+"""Defines exercises. Each has a check, a sequence of hints, and known wrong answers.
 
-An exercise is a function:
+An exercise is a decorated function:
 
     @exercise("05.1", "Create the cluster", points=1, hints=[...], wrong={"name": Wrong(...)})
     def cluster(region, evidence):
@@ -9,13 +9,13 @@ An exercise is a function:
         ...
         return Passed("what was seen")
 
-Each has a file of its own in `checks/lesson_NN/`, and what they share is in `looks.py` there. A lesson may also be one
-file, `checks/lesson_NN.py`. A lesson that does not start from an empty region has its start in `looks.py`, or in its
-one file, as a cell: `BEGIN = "..."`.
+Each exercise has a file in `checks/lesson_NN/`, and shared code is in `looks.py` in that folder. A lesson may also be
+a single file, `checks/lesson_NN.py`. A lesson that doesn't start from an empty region defines a setup cell, `BEGIN =
+"..."`, in `looks.py` or in its single file.
 
-A check is given a view of the region, which asks the region itself, and the notebook's evidence: variables of the
-learner's, as plain data. It changes nothing. Its mistakes have names: a name that is in `wrong` takes its explanation
-from there, and a test proves that this wrong answer fails with this name.
+A check receives a read-only view of the region, and the *evidence*: the learner's notebook variables as plain data.
+It must not change anything. Each mistake has a name. If the name is a key of `wrong`, the explanation comes from
+there, and a test proves that this wrong answer fails with that name.
 """
 
 from __future__ import annotations
@@ -32,19 +32,24 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from aurora_lab.course.places import SHARED, CourseError
-
-
-class BrokenChecksError(CourseError):
-    """The checks of a lesson cannot be loaded; the message says where."""
-
+from aurora_lab.course.places import SHARED_CHECKS_FILE, CourseError
+from aurora_lab.moved import old_names
 
 Evidence = Mapping[str, Any]
 """JSON values from the notebook, by the name of the variable or answer."""
 
-PACKAGE = "aurora_lab_checks"
-"""Check files are loaded as modules of a package of this name and the digest of `checks/`, so that one may import
-another."""
+PACKAGE_PREFIX = "aurora_lab_checks"
+"""Check files are loaded into a package named by this prefix and a hash of the path of `checks/`.
+
+This lets them import each other.
+"""
+
+Copied = Callable[[Any], "int | datetime"]
+"""Looks up in a region the value that learners copy into an answer: a session's pid, or a time."""
+
+
+class CheckLoadError(CourseError):
+    """A lesson's checks cannot be loaded. The message gives the location."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,23 +68,23 @@ class Mistake(Exception):  # noqa: N818 - a mistake is not an error of the progr
         self.seen = seen
         self.expected = expected
         self.explanation = explanation
-        """Why it matters; for a mistake that is not among the exercise's known wrong answers."""
+        """Why the mistake matters. Used if it isn't among the exercise's known wrong answers."""
 
 
 class Pending(Mistake):
-    """Not solved yet, but it may be in a moment without another step by the learner. A grader waits for that."""
+    """The exercise isn't solved yet, but may be soon without further action. A grader waits and checks again."""
 
 
 @dataclass(frozen=True, slots=True)
 class Wrong:
-    """A known wrong answer: what it does, and what to tell the learner who did it."""
+    """A known wrong answer, and the explanation for a learner who gives it."""
 
     source: str
-    """The answer cell as such a learner would write it; it runs in the place of the solution."""
+    """The answer cell as such a learner would write it. Tests run it instead of the solution."""
     explanation: str
     """Why it is wrong and how to put it right, in one or two sentences."""
     undo: str = ""
-    """A cell that brings the region back to where it was before, for the tests."""
+    """A cell that reverts the answer's changes to the region, for tests."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,59 +94,55 @@ class Prediction:
     letters: str
     """The letters to choose from, as `abc`."""
     right: str
-    """The letter that the experiment shows."""
+    """The letter that the experiment confirms."""
     why: str
-    """The explanation, for everybody after the experiment."""
+    """The explanation that every learner sees after the experiment."""
     tempting: str = ""
-    """For the instructor: the wrong letter that most people take, and why they do, as `**b**. It sounds cheaper.`"""
+    """For the instructor: the most common wrong letter and its reason, such as `**b**. It sounds cheaper.`"""
     ask: str = ""
-    """For the instructor: a question for the room."""
+    """For the instructor: a question to discuss with the class."""
     question: str = ""
-    """The question with what one has to know to answer it, where the lesson's own text is not enough weeks later."""
+    """A self-contained wording for reviews, if the lesson's text wouldn't be enough weeks later."""
 
 
 Check = Callable[[Any, Evidence], Passed]
-"""Raises Mistake, or returns Passed. (The first argument is a `region_view.RegionView`, or a test's double.)"""
-
-
-Copied = Callable[[Any], "int | datetime"]
-"""Finds in a region what learners copy into an answer: the pid of a session, or a time."""
+"""Returns Passed or raises Mistake. The first argument is a `region_view.RegionView`, or a fake in tests."""
 
 
 @dataclass(frozen=True, slots=True)
 class Exercise:
-    """An exercise: its check, and the texts around it."""
+    """An exercise's check, hints and metadata."""
 
     id: str
-    """As `05.1`: lesson, then number."""
+    """The lesson and the exercise's number, such as `05.1`."""
     title: str
     points: int
     check: Check
     hints: Sequence[str]
-    """From a nudge to nearly the answer."""
+    """Ordered from a nudge to nearly the answer."""
     wrong: Mapping[str, Wrong]
     """Known wrong answers by the name of their mistake."""
     variables: Sequence[str] = ()
     """Names of notebook variables that are evidence."""
     prediction: Prediction | None = None
     leaves: str | None = None
-    """A cell that does to the region what a later exercise needs of this one, sooner than its own cells.
+    """A faster cell that leaves the region in the state that later exercises need.
 
-    It runs in their place when a later one is opened alone.
+    It replaces this exercise's cells when a later exercise is opened standalone.
     """
     needs: Sequence[str] | None = None
-    """The earlier exercises whose changes of the region this one needs, if not all, when it's opened alone."""
+    """The earlier exercises whose changes to the region this one needs when opened standalone. None means all."""
     cell_seconds: float = 0.0
-    """How long its cells may take at least where they're graded, if it asks learners to wait."""
+    """The minimum time limit for its cells during grading, if the exercise makes learners wait."""
     copied: Copied | None = None
-    """The pid or the time that learners may copy from their own region. Where they're graded, it's another one."""
+    """Finds the pid or time that learners may copy from their region, which differs in the grader's region."""
 
     @property
     def lesson(self) -> str:
         """The lesson's number, as `05`."""
         return self.id.partition(".")[0]
 
-    def explain(self, mistake: Mistake) -> str:
+    def explain_mistake(self, mistake: Mistake) -> str:
         if mistake.name in self.wrong:
             return self.wrong[mistake.name].explanation
         return mistake.explanation
@@ -163,7 +164,7 @@ def exercise(
 ) -> Callable[[Check], Exercise]:
     """Turn the decorated check function into an Exercise."""
 
-    def make(check: Check) -> Exercise:
+    def decorate(check: Check) -> Exercise:
         return Exercise(
             id,
             title,
@@ -179,11 +180,11 @@ def exercise(
             copied,
         )
 
-    return make
+    return decorate
 
 
 def need(evidence: Evidence, name: str) -> Any:
-    """The evidence of this name. Raises Mistake where the notebook gave none."""
+    """Return the evidence with this name. Raise Mistake if the notebook has none."""
     if evidence.get(name) is None:
         raise Mistake(
             "no-answer",
@@ -197,7 +198,7 @@ def need(evidence: Evidence, name: str) -> Any:
 
 
 def need_lines(evidence: Evidence, name: str) -> list[str]:
-    """Evidence as lines of text, without blank ones: a string or a list of strings. Raises Mistake."""
+    """Return the non-blank lines of evidence that is a string or a list of strings. Raise Mistake otherwise."""
     value = need(evidence, name)
     lines = value.splitlines() if isinstance(value, str) else value
     if not isinstance(lines, list) or not all(isinstance(line, str) for line in lines):
@@ -210,21 +211,23 @@ def need_lines(evidence: Evidence, name: str) -> list[str]:
     return [line.strip() for line in lines if line.strip()]
 
 
+@old_names(begin="setup_cell", mysql="needs_mysql")
 @dataclass(frozen=True, slots=True)
 class Lesson:
     """The exercises of one lesson, in order."""
 
     id: str
     exercises: Mapping[str, Exercise] = field(default_factory=dict)
-    begin: str = ""
-    """A cell that makes, in an empty region, what the lesson starts from: `BEGIN` in its checks."""
+    setup_cell: str = ""
+    """A cell that creates the lesson's initial resources in an empty region (`BEGIN` in its checks)."""
     cell_seconds: float = 0.0
-    """How long a cell may take at least where it is graded, if that's more than usual: `CELL_SECONDS` there."""
-    mysql: bool = False
-    """Whether it needs MySQL, which a grader then fetches and lets the submission reach: `MYSQL` there."""
+    """The minimum time limit for a cell during grading, if the usual one is too short (`CELL_SECONDS` in its checks).
+    """
+    needs_mysql: bool = False
+    """If true, a grader fetches MySQL and lets the submission reach it (`MYSQL` in its checks)."""
 
     def __getitem__(self, exercise_id: str) -> Exercise:
-        """The exercise. Raises CourseError if there is none of this id."""
+        """Raise CourseError if there is no exercise with this id."""
         if exercise_id not in self.exercises:
             known = ", ".join(self.exercises)
             raise CourseError(f"There is no exercise {exercise_id!r}. This lesson has {known}.")
@@ -232,27 +235,29 @@ class Lesson:
 
 
 def load_lesson(path: Path) -> Lesson:
-    """The lesson whose checks are in this file, or in the files of this folder. Raises BrokenChecksError."""
+    """Load a lesson's checks from a file, or from the files of a folder. Raises CheckLoadError."""
     # Shared code comes first, so that exercises import its newest version.
-    files = sorted(path.glob("[!.]*.py"), key=lambda file: (file.name != SHARED, file)) or [path]
-    modules = [vars(_load(file, path.parent)) for file in files]
-    found = sorted(
+    files = sorted(path.glob("[!.]*.py"), key=lambda file: (file.name != SHARED_CHECKS_FILE, file)) or [path]
+    modules = [vars(_import_check_file(file, path.parent)) for file in files]
+    ordered = sorted(
         (value for module in modules for value in module.values() if isinstance(value, Exercise)),
         key=lambda item: [int(part) for part in item.id.split(".")],
     )
-    if not found:
-        raise BrokenChecksError(f"{path} defines no exercise.")
-    exercises = {item.id: item for item in found}
-    if len(exercises) != len(found):
-        raise BrokenChecksError(f"{path} defines an exercise twice.")
+    if not ordered:
+        raise CheckLoadError(f"{path} defines no exercise.")
+    exercises = {item.id: item for item in ordered}
+    if len(exercises) != len(ordered):
+        raise CheckLoadError(f"{path} defines an exercise twice.")
     cell_seconds = float(modules[0].get("CELL_SECONDS", 0.0))
-    begin, mysql = str(modules[0].get("BEGIN", "")), bool(modules[0].get("MYSQL"))
-    return Lesson(found[0].lesson, exercises, begin, cell_seconds, mysql)
+    setup_cell, mysql = str(modules[0].get("BEGIN", "")), bool(modules[0].get("MYSQL"))
+    return Lesson(ordered[0].lesson, exercises, setup_cell, cell_seconds, mysql)
 
 
-class _FromItsSource(importlib.machinery.SourceFileLoader):
-    """Loads without bytecode. Python compares only a source's second and size with it, and so would miss that a check
-    was changed from `3` to `5` within a second.
+class _NoBytecodeLoader(importlib.machinery.SourceFileLoader):
+    """Loads a module without cached bytecode.
+
+    Python validates bytecode by the source's size and its mtime in seconds, so it would miss a change from `3` to `5`
+    within one second.
     """
 
     def path_stats(self, path: str) -> Mapping[str, Any]:
@@ -260,35 +265,36 @@ class _FromItsSource(importlib.machinery.SourceFileLoader):
         raise OSError(path)
 
 
-def _load(path: Path, checks: Path) -> ModuleType:
-    package = f"{PACKAGE}_{hashlib.sha256(str(checks.resolve()).encode()).hexdigest()[:8]}"
+def _import_check_file(path: Path, checks: Path) -> ModuleType:
+    package = f"{PACKAGE_PREFIX}_{hashlib.sha256(str(checks.resolve()).encode()).hexdigest()[:8]}"
     if package not in sys.modules:
-        folder = importlib.machinery.ModuleSpec(package, None, is_package=True)
-        folder.submodule_search_locations = [str(checks)]
-        sys.modules[package] = importlib.util.module_from_spec(folder)
+        package_spec = importlib.machinery.ModuleSpec(package, None, is_package=True)
+        package_spec.submodule_search_locations = [str(checks)]
+        sys.modules[package] = importlib.util.module_from_spec(package_spec)
     name = ".".join([package, *path.relative_to(checks).with_suffix("").parts])
-    spec = importlib.util.spec_from_file_location(name, path, loader=_FromItsSource(name, str(path)))
+    spec = importlib.util.spec_from_file_location(name, path, loader=_NoBytecodeLoader(name, str(path)))
     if spec is None or spec.loader is None:
-        raise BrokenChecksError(f"{path} cannot be loaded as Python.")
+        raise CheckLoadError(f"{path} cannot be loaded as Python.")
     module = importlib.util.module_from_spec(spec)
     sys.modules[name] = module
     try:
         spec.loader.exec_module(module)
     except Exception as error:
         sys.modules.pop(name, None)
-        raise BrokenChecksError(_why_not(error, path, checks)) from error
+        raise CheckLoadError(_format_load_error(error, path, checks)) from error
     return module
 
 
-def _why_not(error: Exception, path: Path, checks: Path) -> str:
-    """Why a file cannot be loaded, with the line in it, or in the file of `checks` that it imports."""
-    places = [(frame.filename, frame.lineno) for frame in traceback.extract_tb(error.__traceback__)]
-    what = str(error)
+def _format_load_error(error: Exception, path: Path, checks: Path) -> str:
+    """Describe an import error, with the innermost file and line that is inside `checks`."""
+    locations = [(frame.filename, frame.lineno) for frame in traceback.extract_tb(error.__traceback__)]
+    message = str(error)
     if isinstance(error, SyntaxError):
-        places.append((error.filename or "", error.lineno))
-        what = error.msg
+        locations.append((error.filename or "", error.lineno))
+        message = error.msg
     file, line = next(
-        (place for place in reversed(places) if Path(place[0]).is_relative_to(checks)), (str(path), None)
+        (location for location in reversed(locations) if Path(location[0]).is_relative_to(checks)),
+        (str(path), None),
     )
-    where = f"line {line}: " if line else ""
-    return f"{file} cannot be loaded: {where}{type(error).__name__}: {what}"
+    line_prefix = f"line {line}: " if line else ""
+    return f"{file} cannot be loaded: {line_prefix}{type(error).__name__}: {message}"

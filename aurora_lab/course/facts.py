@@ -1,7 +1,7 @@
-"""The fact table: the source and date of everything that lessons say about Aurora.
+"""The fact table, which gives the source and date of every claim that lessons make about Aurora.
 
-The table is `facts.md` in this folder. A row is cited by its number, as [3.11], and so are the items of section 14's
-numbered lists.
+The table is `facts.md` in this folder. Rows, and the items of section 14's numbered lists, are cited by number:
+[3.11].
 """
 
 from __future__ import annotations
@@ -12,17 +12,17 @@ from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 
-from aurora_lab.course.cards import Card, Mood
+from aurora_lab.course.cards import Card, Status
 
 _SECTION = re.compile(r"^## (\d+)\. (.+)$")
 _ROW = re.compile(r"^\| (\d+\.\d+) \|")
-_KEY = re.compile(r"^\| ([A-Z][A-Z0-9+-]*) \| (.+)")
-_ITEM = re.compile(r"^(\d+)\. (.+)$")
-_CELLS = re.compile(r"(?<!\\)\|")
+_SOURCE_KEY = re.compile(r"^\| ([A-Z][A-Z0-9+-]*) \| (.+)")
+_LIST_ITEM = re.compile(r"^(\d+)\. (.+)$")
+_CELL_SEPARATOR = re.compile(r"(?<!\\)\|")
 _NUMBER = re.compile(r"\d+\.\d+")
 _DATE = re.compile(r"\b(\d{4})(?:-(\d\d))?(?:-(\d\d))?")
 _EMPHASIS = re.compile(r"(\*{1,2})(?=\S)([^*]+)(?<=\S)\1")
-CONFIDENCE = {
+CONFIDENCE_LEVELS = {
     "H": "read in the primary source",
     "M": "a strong secondary source, an excerpt, or sources that differ",
     "L": "one secondary source, or inferred",
@@ -31,7 +31,7 @@ CONFIDENCE = {
 
 
 class UnknownFactError(Exception):
-    """There is no such row; the message says which there are."""
+    """There is no such fact. The message lists the valid numbers."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,121 +42,128 @@ class Fact:
     text: str
     source: str
     date: str
-    """When the copy of the source was read; empty if the source has a date of its own."""
+    """When the source was read; empty if the source itself is dated."""
     confidence: str
     """One of CONFIDENCE, or empty."""
 
     @property
-    def checked(self) -> str:
-        """The newest date that the row has, as 2026-04-13; a year or month alone counts from its first day."""
-        found = _DATE.findall(self.date) or _DATE.findall(self.source)
-        return max((f"{year}-{month or '01'}-{day or '01'}" for year, month, day in found), default="")
+    def last_checked(self) -> str:
+        """The row's newest date, such as 2026-04-13. A bare year or month counts as its first day."""
+        dates = _DATE.findall(self.date) or _DATE.findall(self.source)
+        return max((f"{year}-{month or '01'}-{day or '01'}" for year, month, day in dates), default="")
 
-    def card(self, keys: Mapping[str, str]) -> Card:
-        """The fact as a card, with its source folded away; `keys` spells out the abbreviations of the sources."""
+    def to_card(self, abbreviations: Mapping[str, str]) -> Card:
+        """Return the fact as a card with its source collapsed. `abbreviations` gives the sources' full names."""
         rows = [("", f"[{self.number}] {self.section}")]
         if self.source:
-            rows.append(("source", _plain(self.source)))
-        rows += [(key, _plain(keys[key])) for key in self._keys(keys)]
+            rows.append(("source", _strip_emphasis(self.source)))
+        rows += [
+            (key, _strip_emphasis(abbreviations[key])) for key in self._cited_abbreviations(abbreviations)
+        ]
         if self.date:
             rows.append(("date", self.date))
         if self.confidence:
-            words = CONFIDENCE.get(self.confidence, "")
-            rows.append(("confidence", f"{self.confidence} ({words})" if words else self.confidence))
-        return Card(Mood.NOTE, "", (("", _plain(self.text)),), folded=tuple(rows))
+            meaning = CONFIDENCE_LEVELS.get(self.confidence, "")
+            rows.append(("confidence", f"{self.confidence} ({meaning})" if meaning else self.confidence))
+        return Card(Status.INFO, "", (("", _strip_emphasis(self.text)),), collapsed_rows=tuple(rows))
 
-    def _keys(self, keys: Mapping[str, str]) -> list[str]:
-        named = re.findall(r"(?<![\w`-])[A-Z][A-Z0-9+-]*(?![\w`])", self.source)
-        return [key for key in dict.fromkeys(named) if key in keys]
+    def _cited_abbreviations(self, abbreviations: Mapping[str, str]) -> list[str]:
+        candidates = re.findall(r"(?<![\w`-])[A-Z][A-Z0-9+-]*(?![\w`])", self.source)
+        return [key for key in dict.fromkeys(candidates) if key in abbreviations]
 
 
 @dataclass(frozen=True, slots=True)
-class Facts:
+class FactTable:
     rows: Mapping[str, Fact]
-    keys: Mapping[str, str]
-    """What the abbreviations of the sources stand for."""
+    abbreviations: Mapping[str, str]
+    """The full name of each source, by its abbreviation."""
 
     def get(self, number: str) -> Fact:
-        """One row, by its number with or without brackets. Raises UnknownFactError."""
-        wanted = number.strip().strip("[]")
-        if wanted in self.rows:
-            return self.rows[wanted]
-        if not _NUMBER.fullmatch(wanted):
+        """Return a fact by its number, with or without brackets. Raises UnknownFactError."""
+        bare_number = number.strip().strip("[]")
+        if bare_number in self.rows:
+            return self.rows[bare_number]
+        if not _NUMBER.fullmatch(bare_number):
             raise UnknownFactError(f"{number!r} is not the number of a fact. Write it as 3.11.")
-        section = wanted.split(".", maxsplit=1)[0]
-        there = [fact.number for fact in self.rows.values() if fact.number.startswith(f"{section}.")]
-        if not there:
+        section = bare_number.split(".", maxsplit=1)[0]
+        in_section = [fact.number for fact in self.rows.values() if fact.number.startswith(f"{section}.")]
+        if not in_section:
             last = list(self.rows)[-1].split(".", maxsplit=1)[0]
-            raise UnknownFactError(f"There is no fact {wanted}: the sections are 1 to {last}.")
-        raise UnknownFactError(f"There is no fact {wanted}: section {section} has {there[0]} to {there[-1]}.")
+            raise UnknownFactError(f"There is no fact {bare_number}: the sections are 1 to {last}.")
+        raise UnknownFactError(
+            f"There is no fact {bare_number}: section {section} has {in_section[0]} to {in_section[-1]}."
+        )
 
     def search(self, words: str) -> list[Fact]:
-        """The rows that have all these words, in any order and case."""
-        wanted = words.lower().split()
+        """Return the facts that contain all the words, in any order and case."""
+        terms = words.lower().split()
         return [
             fact
             for fact in self.rows.values()
-            if all(word in f"{fact.text} {fact.source}".lower() for word in wanted)
+            if all(word in f"{fact.text} {fact.source}".lower() for word in terms)
         ]
 
-    def older_than(self, day: str) -> list[Fact]:
-        """The rows last looked up before a day, oldest first; those without a date come first."""
+    def checked_before(self, day: str) -> list[Fact]:
+        """Return the facts that were last checked before a day, oldest first. Undated ones come first."""
         return sorted(
-            (fact for fact in self.rows.values() if fact.checked < day), key=lambda fact: fact.checked
+            (fact for fact in self.rows.values() if fact.last_checked < day),
+            key=lambda fact: fact.last_checked,
         )
 
-    def sections(self) -> dict[str, list[Fact]]:
-        found: dict[str, list[Fact]] = {}
+    def by_section(self) -> dict[str, list[Fact]]:
+        grouped: dict[str, list[Fact]] = {}
         for fact in self.rows.values():
-            found.setdefault(fact.section, []).append(fact)
-        return found
+            grouped.setdefault(fact.section, []).append(fact)
+        return grouped
 
 
 @cache
-def facts() -> Facts:
+def load_facts() -> FactTable:
     text = Path(__file__).with_name("facts.md").read_text(encoding="utf-8")
-    keys = {found[1]: _cells(line)[1] for line in text.splitlines() if (found := _KEY.match(line))}
-    return Facts({fact.number: fact for fact in _rows(text)}, keys)
+    abbreviations = {
+        match[1]: _split_cells(line)[1] for line in text.splitlines() if (match := _SOURCE_KEY.match(line))
+    }
+    return FactTable({fact.number: fact for fact in _parse_facts(text)}, abbreviations)
 
 
-def _rows(text: str) -> Iterator[Fact]:
+def _parse_facts(text: str) -> Iterator[Fact]:
     section = number = ""
     header: list[str] = []
     for line in text.splitlines():
-        if found := _SECTION.match(line):
-            number, section = found[1], found[2]
+        if match := _SECTION.match(line):
+            number, section = match[1], match[2]
         elif line.startswith("| # |"):
-            header = [cell.lower() for cell in _cells(line)]
+            header = [cell.lower() for cell in _split_cells(line)]
         elif _ROW.match(line):
-            yield _row(section, dict(zip(header, _cells(line), strict=True)))
-        elif number and (found := _ITEM.match(line)):
-            yield Fact(f"{number}.{found[1]}", section, found[2], "", "", "")
+            yield _parse_row(section, dict(zip(header, _split_cells(line), strict=True)))
+        elif number and (match := _LIST_ITEM.match(line)):
+            yield Fact(f"{number}.{match[1]}", section, match[2], "", "", "")
 
 
-def _row(section: str, cells: dict[str, str]) -> Fact:
-    """A row as a fact. The tables' columns differ: all but the number, source, date and confidence are its text."""
-    origin = {
+def _parse_row(section: str, cells: dict[str, str]) -> Fact:
+    """Parse a table row. Columns vary, so all except number, source, date and confidence form the text."""
+    columns = {
         "source": next((name for name in cells if name.startswith(("source", "evidence"))), ""),
         "date": next((name for name in cells if name.startswith("date")), ""),
         "conf": next((name for name in cells if name.startswith("conf")), ""),
     }
-    said = [text for name, text in cells.items() if name != "#" and name not in origin.values() and text]
+    texts = [text for name, text in cells.items() if name != "#" and name not in columns.values() and text]
     return Fact(
         cells["#"],
         section,
-        " — ".join(said),
-        cells.get(origin["source"], ""),
-        cells.get(origin["date"], ""),
-        cells.get(origin["conf"], ""),
+        " — ".join(texts),
+        cells.get(columns["source"], ""),
+        cells.get(columns["date"], ""),
+        cells.get(columns["conf"], ""),
     )
 
 
-def _plain(text: str) -> str:
-    """The text without Markdown's emphasis, which cards don't show."""
-    # Twice: one emphasis may lie in another.
+def _strip_emphasis(text: str) -> str:
+    """Remove Markdown emphasis, which cards don't render."""
+    # Two passes, because emphasis can be nested.
     return _EMPHASIS.sub(r"\2", _EMPHASIS.sub(r"\2", text))
 
 
-def _cells(line: str) -> list[str]:
-    cells = (cell.strip().replace("\\|", "|") for cell in _CELLS.split(line)[1:-1])
+def _split_cells(line: str) -> list[str]:
+    cells = (cell.strip().replace("\\|", "|") for cell in _CELL_SEPARATOR.split(line)[1:-1])
     return ["" if cell == "—" else cell for cell in cells]

@@ -1,4 +1,4 @@
-"""Changes the environment of a kernel that is running already, and what its libraries have read from it."""
+"""Updates a running kernel's environment variables, and resets libraries that have cached them."""
 
 from __future__ import annotations
 
@@ -17,27 +17,29 @@ from aurora_lab.emulator.runtime.environment import replace_environment
 
 
 def disconnect_from_account(environ: MutableMapping[str, str]) -> None:
-    """From now on, clients reach the lab if `environ` points there already, and otherwise nothing."""
-    apply(notebook_change(environ) if is_connected_to_region(environ) else offline_change(environ), environ)
+    """Keep clients away from the user's AWS account. They reach the lab if `environ` points to it, or else nothing."""
+    apply_environment_change(
+        notebook_change(environ) if is_connected_to_region(environ) else offline_change(environ), environ
+    )
 
 
-def apply(change: EnvironmentChange, environ: MutableMapping[str, str]) -> None:
+def apply_environment_change(change: EnvironmentChange, environ: MutableMapping[str, str]) -> None:
     before = _aws_settings(environ)
     replace_environment(environ, change.apply(environ))
     if environ is os.environ:
-        _reset_boto3(outdated=before != _aws_settings(environ))
+        _reset_boto3_session(outdated=before != _aws_settings(environ))
 
 
 def _aws_settings(environ: MutableMapping[str, str]) -> dict[str, str]:
     return {name: value for name, value in environ.items() if name.startswith("AWS_")}
 
 
-def _reset_boto3(*, outdated: bool) -> None:
-    """boto3's default session keeps the profile and the credentials that it has found once."""
+def _reset_boto3_session(*, outdated: bool) -> None:
+    """Discard boto3's default session if it may have cached another profile or other credentials."""
     boto3 = sys.modules.get("boto3")
     if (session := getattr(boto3, "DEFAULT_SESSION", None)) is None:
         return
-    # The public ways to ask would run a credential helper, or fail for a profile that is gone.
+    # The public API would run a credential helper, or fail for a profile that no longer exists.
     core = session._session
     keys = getattr(core._credentials, "__dict__", {"access_key": DUMMY_KEY})
     if outdated or core.profile is not None or keys.get("access_key") != DUMMY_KEY:

@@ -1,4 +1,4 @@
-"""Read, write and make notebooks. The one place that touches nbformat, which has no types."""
+"""Reads, writes and builds notebooks. Only this module uses nbformat, which has no type hints."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import json
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.course import light_schema  # noqa: F401 - before what imports jsonschema
+from aurora_lab.course import light_schema  # noqa: F401 - must precede any import of jsonschema
 
 # isort: split
 
@@ -18,58 +18,60 @@ import nbformat
 _nbformat: Any = nbformat
 
 Notebook = Any
-"""A notebook of format 4, as nbformat gives it: attributes and items both work."""
-LARGEST_BYTES, MOST_CELLS = 20_000_000, 2_000
-KERNEL = {"display_name": "Python 3 (ipykernel)", "language": "python", "name": "python3"}
+"""An nbformat 4 notebook or cell. It supports both attribute and item access."""
+MAX_NOTEBOOK_BYTES, MAX_CELLS = 20_000_000, 2_000
+KERNELSPEC = {"display_name": "Python 3 (ipykernel)", "language": "python", "name": "python3"}
+
+_CHECKPOINT_KEY = "aurora_lab_checkpoint"
 
 
 class NotebookError(Exception):
-    """A file is not a notebook that can be used; the message says what to do."""
+    """A file isn't a usable notebook. The message says what to do."""
 
 
 def read(path: Path) -> Notebook:
-    """The notebook in a file, brought to format 4. Raises NotebookError."""
+    """Read a notebook and convert it to format 4. Raises NotebookError."""
     if path.exists() and not path.is_file():
         raise NotebookError(f"{path.name} is no file. Give the notebook itself.")
     try:
-        if path.stat().st_size > LARGEST_BYTES:
+        if path.stat().st_size > MAX_NOTEBOOK_BYTES:
             raise NotebookError(
-                f"{path.name} is larger than {LARGEST_BYTES // 1_000_000} MB. Clear its outputs and save it."
+                f"{path.name} is larger than {MAX_NOTEBOOK_BYTES // 1_000_000} MB. Clear its outputs and save it."
             )
-        found = loads(decoded(path.read_bytes()))
-        if not _is_notebook(found):
+        notebook = loads(decode_text(path.read_bytes()))
+        if not _is_notebook(notebook):
             raise ValueError("it has no list of cells with a source each")
-        if len(found.cells) > MOST_CELLS:
-            raise NotebookError(f"{path.name} has more than {MOST_CELLS:,} cells. Remove what is not needed.")
-        for cell in found.cells:
-            cell.source = _with_plain_ends(cell.source)
-        return found
+        if len(notebook.cells) > MAX_CELLS:
+            raise NotebookError(f"{path.name} has more than {MAX_CELLS:,} cells. Remove what is not needed.")
+        for cell in notebook.cells:
+            cell.source = _normalize_newlines(cell.source)
+        return notebook
     except (OSError, UnicodeDecodeError) as error:
         raise NotebookError(f"{path} cannot be read: {error}") from error
     except ValueError as error:
-        what = " ".join(str(error).split())[:160]
-        raise NotebookError(f"{path.name} is not a notebook (Jupyter saves it as JSON): {what}") from error
+        reason = " ".join(str(error).split())[:160]
+        raise NotebookError(f"{path.name} is not a notebook (Jupyter saves it as JSON): {reason}") from error
 
 
-def decoded(content: bytes) -> str:
-    """A text as people save it: UTF-8 or UTF-16, with or without a byte order mark, with the line ends of any system.
+def decode_text(content: bytes) -> str:
+    """Decode UTF-8 or UTF-16, with or without a byte order mark, and normalize line endings.
 
     Raises UnicodeDecodeError.
     """
-    return _with_plain_ends(content.decode(json.detect_encoding(content)))
+    return _normalize_newlines(content.decode(json.detect_encoding(content)))
 
 
-def _with_plain_ends(text: str) -> str:
-    """The text without Windows' line ends: bash would take the `\\r` for a part of each command."""
+def _normalize_newlines(text: str) -> str:
+    """Replace CRLF with LF, because bash would treat the CR as part of each command."""
     return text.replace("\r\n", "\n")
 
 
-def _is_notebook(found: Any) -> bool:
-    """Whether it has everything that is needed here; nbformat only logs what isn't valid."""
-    cells = found.get("cells")
+def _is_notebook(notebook: Any) -> bool:
+    """Return whether the required fields are present. nbformat only logs validation errors."""
+    cells = notebook.get("cells")
     return (
         isinstance(cells, list)
-        and isinstance(found.get("metadata"), dict)
+        and isinstance(notebook.get("metadata"), dict)
         and all(
             isinstance(cell, dict)
             and isinstance(cell.get("cell_type"), str)
@@ -81,24 +83,24 @@ def _is_notebook(found: Any) -> bool:
 
 
 def loads(text: str) -> Notebook:
-    """The notebook in a text. Raises ValueError."""
+    """Parse a notebook from JSON. Raises ValueError."""
     try:
-        found = _nbformat.reads(text, as_version=4)
-        if _is_notebook(found):
-            return found
+        notebook = _nbformat.reads(text, as_version=4)
+        if _is_notebook(notebook):
+            return notebook
     except Exception as error:
-        # nbformat raises whatever it stumbles over: KeyError, AttributeError, its own classes.
-        found, why = None, error
+        # nbformat raises many types for malformed input: KeyError, AttributeError and its own classes.
+        notebook, first_error = None, error
     try:
-        return _nbformat.reads(json.dumps(_tidied(json.loads(text))), as_version=4)
+        return _nbformat.reads(json.dumps(_normalize_empty_fields(json.loads(text))), as_version=4)
     except Exception:
-        if found is None:
-            raise ValueError(str(why) or type(why).__name__) from why
-        return found
+        if notebook is None:
+            raise ValueError(str(first_error) or type(first_error).__name__) from first_error
+        return notebook
 
 
-def _tidied(notebook: Any) -> Any:
-    """A notebook whose empty parts have their own types: some editors write `[]` or `null` for them."""
+def _normalize_empty_fields(notebook: Any) -> Any:
+    """Give empty fields their proper types. Some editors write `[]` or `null` for them."""
     notebook["metadata"] = notebook.get("metadata") or {}
     for cell in notebook["cells"]:
         cell["metadata"] = cell.get("metadata") or {}
@@ -112,62 +114,58 @@ def dumps(notebook: Notebook) -> str:
     return str(_nbformat.writes(notebook)) + "\n"
 
 
-def new() -> Notebook:
+def new_notebook() -> Notebook:
     return _nbformat.v4.new_notebook()
 
 
-def prose(source: str, id: str) -> Notebook:
+def new_markdown_cell(source: str, id: str) -> Notebook:
     return _nbformat.v4.new_markdown_cell(source, id=id)
 
 
-def code(source: str, id: str) -> Notebook:
-    """A code cell without outputs."""
-    made = copy.deepcopy(_code())
-    made.source, made.id = source, id
-    return made
+def new_code_cell(source: str, id: str) -> Notebook:
+    cell = copy.deepcopy(_code_cell_template())
+    cell.source, cell.id = source, id
+    return cell
 
 
 @functools.cache
-def _code() -> Notebook:
-    """Made once, since nbformat validates each new cell."""
+def _code_cell_template() -> Notebook:
+    """Cached, because nbformat validates each new cell."""
     return _nbformat.v4.new_code_cell("", id="cell")
 
 
-def shown(data: dict[str, str]) -> Any:
-    """A cell's output, by media type."""
+def new_output(data: dict[str, str]) -> Any:
+    """Return a cell output for data by MIME type."""
     return _nbformat.v4.new_output("execute_result", data=data, execution_count=None)
 
 
 def from_dict(value: Any) -> Any:
-    """Plain JSON values as nbformat's."""
+    """Convert plain JSON values to nbformat's types."""
     return _nbformat.from_dict(value)
 
 
 def validate(notebook: Notebook) -> None:
-    """Raises nbformat's ValidationError if a notebook is not valid."""
+    """Raise nbformat's ValidationError if the notebook is invalid."""
     _nbformat.validate(notebook)
 
 
-def mark(cell: Notebook) -> dict[str, Any]:
-    """Our mark of a cell: role, id, exercise. Empty for a cell of the learner's own."""
-    found = cell.get("metadata", {}).get("aurora_lab")
-    if not isinstance(found, dict) or not all(isinstance(value, str) for value in found.values()):
+def cell_mark(cell: Notebook) -> dict[str, Any]:
+    """Return a cell's *mark*: the lab's metadata (role, id, exercise). It is empty if the learner added the cell."""
+    metadata = cell.get("metadata", {}).get("aurora_lab")
+    if not isinstance(metadata, dict) or not all(isinstance(value, str) for value in metadata.values()):
         return {}
-    return dict(found)
+    return dict(metadata)
 
 
-_FILLED_IN = "aurora_lab_checkpoint"
-
-
-def fill_in(cell: Any, answer: str) -> None:
-    """Put an answer into a learner's cell, and mark it as not their own."""
+def set_checkpoint_answer(cell: Any, answer: str) -> None:
+    """Put a solution into a learner's cell, and record that it came from a checkpoint."""
     cell.source = answer
-    cell.metadata[_FILLED_IN] = _digest(answer)
+    cell.metadata[_CHECKPOINT_KEY] = _digest(answer)
 
 
-def is_filled_in(cell: Any) -> bool:
-    """Whether the cell still has the answer from `fill_in`. A learner who changes it has answered it."""
-    return bool(cell.metadata.get(_FILLED_IN) == _digest(cell.source))
+def has_checkpoint_answer(cell: Any) -> bool:
+    """Return whether the cell has an unchanged answer from a checkpoint. A changed one counts as the learner's."""
+    return bool(cell.metadata.get(_CHECKPOINT_KEY) == _digest(cell.source))
 
 
 def _digest(text: str) -> str:

@@ -1,11 +1,11 @@
-"""Gives lessons names, sizes and an order of a learner's own, so that a neighbor's answers don't fit.
+"""Creates a variant of a lesson for each learner, so that a neighbor's answers don't fit.
 
-`checks/own_words.toml` has alternatives for some words of a lesson. For each learner, a word and one of its
-alternatives change places everywhere: in the notebook, and in the checks with their hints. A grader does the same, and
-so runs the lesson that this learner got.
+Variants differ in names, sizes and order. `checks/own_words.toml` lists alternatives for some words of a lesson. For
+each learner, a word and one of its alternatives are swapped everywhere: in the notebook, the checks and the hints. A
+grader makes the same swaps, so it runs the variant that the learner got.
 
-A key decides which words. It ends with the learner's number in the class, which gives each learner another main name. A
-key without a number is from a course that was handed out before there were numbers, and chooses all words at random.
+A key selects the words. It ends with the learner's number in the class, which gives each learner a different main
+name. Courses handed out by earlier releases have keys without a number, which select all words at random.
 """
 
 from __future__ import annotations
@@ -19,145 +19,155 @@ from functools import cache
 from pathlib import Path
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.places import SHARED, CourseError, Places
+from aurora_lab.course.places import SHARED_CHECKS_FILE, CourseError, CoursePaths
 
-TABLE = "own_words.toml"
-MARK = "aurora_lab_own_words"
-"""In the metadata of a notebook that has them: its key, or `true` in older ones."""
-SHIFT = 31
-"""How far a lesson's names are from those of the lesson before, so that one name doesn't give away another."""
+WORD_TABLE_FILE = "own_words.toml"
+VARIANT_METADATA_KEY = "aurora_lab_own_words"
+"""The notebook metadata field that holds the variant's key, or `true` in older notebooks."""
+NAME_OFFSET_PER_LESSON = 31
+"""The offset into the list of names between lessons, so that one lesson's name doesn't reveal another's."""
 
 
-Lines = Sequence[Sequence[tuple[str, ...]]]
-"""Lines of alternatives. Each is a word with its other forms; a line's first is the lesson's own."""
+WordAlternatives = Sequence[Sequence[tuple[str, ...]]]
+"""Rows of alternatives. Each alternative is a word with its inflections. The first in a row is the original."""
 
 
 @dataclass(frozen=True, slots=True)
-class Table:
+class WordTable:
     """The content of `own_words.toml`."""
 
-    lessons: Mapping[str, Lines]
+    lessons: Mapping[str, WordAlternatives]
     names: Sequence[str]
-    """One for each learner of a class."""
-    instead_of: Mapping[str, tuple[str, ...]]
-    """By lesson, the word that these names replace."""
+    """A main name for each learner of a class."""
+    replaced_words: Mapping[str, tuple[str, ...]]
+    """By lesson, the word that the main name replaces."""
 
 
-def key_of(seed: str, learner: str) -> str:
-    """A learner's key without a number, as 32 hexadecimal digits."""
+def derive_learner_key(seed: str, learner: str) -> str:
+    """Return a learner's key without a class number, as 32 hexadecimal digits."""
     return hmac.digest(seed.encode(), learner.encode(), "sha256").hex()[:32]
 
 
-def numbered(key: str, number: int) -> str:
-    """The key of the same learner with a number in the class. Nobody can change the number in it without the seed."""
+def derive_numbered_key(key: str, number: int) -> str:
+    """Return the learner's key with a class number. The number can't be changed without knowing the seed."""
     return f"{hmac.digest(key.encode(), str(number).encode(), 'sha256').hex()[:32]}_{number}"
 
 
-def key_of_course(lessons: Path) -> str:
-    """The key of a learner's own course, from its notebooks; empty if it's the original one."""
-    marked = re.compile(rf'"{MARK}": "(\w+)"'.encode())  # to load all lessons takes a second
-    found = (marked.search(path.read_bytes()) for path in sorted(lessons.glob("*.ipynb")))
-    return next((mark[1].decode() for mark in found if mark), "")
+def read_course_key(lessons: Path) -> str:
+    """Return the variant's key from a folder of notebooks, or "" for the original course."""
+    pattern = re.compile(
+        rf'"{VARIANT_METADATA_KEY}": "(\w+)"'.encode()
+    )  # parsing all lessons would take a second
+    matches = (pattern.search(path.read_bytes()) for path in sorted(lessons.glob("*.ipynb")))
+    return next((match[1].decode() for match in matches if match), "")
 
 
-def own_night(key: str) -> int:
-    """The seed of the night on call that belongs to a learner's own course."""
+def derive_shift_seed(key: str) -> int:
+    """Return the seed of the shift that belongs to a learner's variant of the course."""
     return int.from_bytes(hmac.digest(key.encode(), b"night", "sha256")[:2])
 
 
-def lessons_with(checks: Path) -> list[str]:
-    """The numbers of the lessons that have other words. Raises CourseError."""
-    return list(table(checks / TABLE).lessons)
+def lessons_with_variants(checks: Path) -> list[str]:
+    """Return the numbers of the lessons that have alternative words. Raises CourseError."""
+    return list(load_word_table(checks / WORD_TABLE_FILE).lessons)
 
 
-def name_of(checks: Path, lesson: str, number: int) -> str:
-    """The name in a lesson for the learner with this number. No two lessons give the same one."""
-    names = table(checks / TABLE).names
-    return names[(number + SHIFT * int(lesson)) % len(names)]
+def variant_name(checks: Path, lesson: str, number: int) -> str:
+    """Return the main name in a lesson for the learner with this number. It differs in every lesson."""
+    names = load_word_table(checks / WORD_TABLE_FILE).names
+    return names[(number + NAME_OFFSET_PER_LESSON * int(lesson)) % len(names)]
 
 
-def file_name(lesson: str, key: str) -> str:
-    """The name of a grader's copy of a submission; `key` may be empty."""
+def submission_file_name(lesson: str, key: str) -> str:
+    """Return the name of a grader's copy of a submission. `key` may be empty."""
     return f"{lesson}_submission{f'_own_{key}' if key else ''}.ipynb"
 
 
-def key_in(path: Path) -> str | None:
-    """The key in the name of a grader's copy."""
-    found = re.search(r"_submission_own_([0-9a-f]{32}(?:_[0-9]+)?)$", path.stem)
-    return found[1] if found else None
+def parse_submission_key(path: Path) -> str | None:
+    """Return the key in the file name of a grader's copy, or None."""
+    match = re.search(r"_submission_own_([0-9a-f]{32}(?:_[0-9]+)?)$", path.stem)
+    return match[1] if match else None
 
 
-def write_own(places: Places, lesson: str, key: str, target: Places, learner: str = "") -> None:
-    """Write a lesson and its checks with the words of a learner, whom it names. Raises CourseError, OSError."""
-    change = own_words(places.checks, lesson, key)
-    notebook = notebooks.read(places.lesson(lesson))
+def write_lesson_variant(
+    places: CoursePaths, lesson: str, key: str, target: CoursePaths, learner: str = ""
+) -> None:
+    """Write a learner's variant of a lesson and its checks, labeled with `learner`. Raises CourseError, OSError."""
+    substitute = build_word_substitution(places.checks, lesson, key)
+    notebook = notebooks.read(places.notebook_path(lesson))
     for cell in notebook.cells:
-        cell.source = change(cell.source)
-    notebook.metadata[MARK] = key
+        cell.source = substitute(cell.source)
+    notebook.metadata[VARIANT_METADATA_KEY] = key
     if learner:
         escaped = re.sub(r"([!-/:-@[-`{-~])", r"\\\1", learner)
-        notebook.cells.insert(1, notebooks.prose(f"This is the course of {escaped}.", "whose-course"))
-    written = {target.lessons / places.lesson(lesson).name: notebooks.dumps(notebook)}
-    for path in [places.checks / SHARED, *places.check_files(lesson)]:
-        written[target.checks / path.relative_to(places.checks)] = change(path.read_text(encoding="utf-8"))
-    for path, text in written.items():
+        notebook.cells.insert(
+            1, notebooks.new_markdown_cell(f"This is the course of {escaped}.", "whose-course")
+        )
+    contents = {target.lessons / places.notebook_path(lesson).name: notebooks.dumps(notebook)}
+    for path in [places.checks / SHARED_CHECKS_FILE, *places.check_files(lesson)]:
+        contents[target.checks / path.relative_to(places.checks)] = substitute(
+            path.read_text(encoding="utf-8")
+        )
+    for path, text in contents.items():
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text, encoding="utf-8")
 
 
-def own_words(checks: Path, lesson: str, key: str) -> Callable[[str], str]:
-    """A function that puts a learner's own words into a lesson's text. Raises CourseError."""
-    known = table(checks / TABLE)
+def build_word_substitution(checks: Path, lesson: str, key: str) -> Callable[[str], str]:
+    """Return a function that converts a lesson's text to the variant for `key`. Raises CourseError."""
+    word_table = load_word_table(checks / WORD_TABLE_FILE)
     number = int(key.partition("_")[2] or -1)
     swaps = []
-    for place, (ours, *others) in enumerate(known.lessons.get(lesson, ())):
-        if number >= 0 and ours == known.instead_of[lesson]:
-            name = name_of(checks, lesson, number)
-            swaps.append(_swap(dict(zip(ours, (f"{name}s", name)[-len(ours) :], strict=True))))
+    for index, (original, *alternatives) in enumerate(word_table.lessons.get(lesson, ())):
+        if number >= 0 and original == word_table.replaced_words[lesson]:
+            name = variant_name(checks, lesson, number)
+            swaps.append(_build_swap(dict(zip(original, (f"{name}s", name)[-len(original) :], strict=True))))
             continue
-        # In a class with more learners than names, those who share one differ here.
-        first, turn = (
-            (key, 0) if number < 0 else (known.names[number % len(known.names)], number // len(known.names))
+        # If a class has more learners than names, the rotation separates those who share a name.
+        hash_key, rotation = (
+            (key, 0)
+            if number < 0
+            else (word_table.names[number % len(word_table.names)], number // len(word_table.names))
         )
-        drawn = hmac.digest(first.encode(), f"{lesson}.{place}".encode(), "sha256")
-        chosen = (int.from_bytes(drawn, "big") + turn) % (len(others) + 1)
-        # Otherwise, this learner keeps the lesson's own.
-        if chosen < len(others):
-            swaps.append(_swap(dict(zip(ours, others[chosen], strict=True))))
+        digest = hmac.digest(hash_key.encode(), f"{lesson}.{index}".encode(), "sha256")
+        choice = (int.from_bytes(digest, "big") + rotation) % (len(alternatives) + 1)
+        # The remaining choice keeps the original word.
+        if choice < len(alternatives):
+            swaps.append(_build_swap(dict(zip(original, alternatives[choice], strict=True))))
 
-    def change(text: str) -> str:
+    def substitute(text: str) -> str:
         for swap in swaps:
             text = swap(text)
         return text
 
-    return change
+    return substitute
 
 
-def _swap(pairs: Mapping[str, str]) -> Callable[[str], str]:
+def _build_swap(pairs: Mapping[str, str]) -> Callable[[str], str]:
     partners = {**pairs, **{other: word for word, other in pairs.items()}}
     words = "|".join(re.escape(word) for word in sorted(partners, key=len, reverse=True))
     pattern = re.compile(rf"(?<![A-Za-z0-9])(?:{words})(?![A-Za-z0-9])", re.IGNORECASE)
 
-    def partner(found: re.Match[str]) -> str:
-        other = partners[found[0].lower()]
-        if found[0].isupper():
+    def replacement(match: re.Match[str]) -> str:
+        other = partners[match[0].lower()]
+        if match[0].isupper():
             return other.upper()
-        return other[0].upper() + other[1:] if found[0][0].isupper() else other
+        return other[0].upper() + other[1:] if match[0][0].isupper() else other
 
-    return lambda text: pattern.sub(partner, text)
+    return lambda text: pattern.sub(replacement, text)
 
 
 @cache
-def table(path: Path) -> Table:
-    """Raises CourseError."""
+def load_word_table(path: Path) -> WordTable:
+    """Read and cache the table. Raise CourseError if it is missing or invalid."""
     try:
-        found = tomllib.loads(path.read_text(encoding="utf-8"))
-        names = found.pop("names")
+        data = tomllib.loads(path.read_text(encoding="utf-8"))
+        names = data.pop("names")
         lessons = {
             lesson: [[tuple(forms.split()) for forms in line] for line in lines]
-            for lesson, lines in found.items()
+            for lesson, lines in data.items()
         }
-        instead_of = {lesson: tuple(forms.split()) for lesson, forms in names["instead_of"].items()}
-        return Table(lessons, names["each"].split(), instead_of)
+        replaced_words = {lesson: tuple(forms.split()) for lesson, forms in names["instead_of"].items()}
+        return WordTable(lessons, names["each"].split(), replaced_words)
     except (OSError, ValueError, KeyError) as error:
         raise CourseError(f"{path} cannot be read: {error}") from error

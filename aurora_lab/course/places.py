@@ -1,4 +1,4 @@
-"""Where the course's files lie: in a checkout beside the package, or inside the installed package."""
+"""Locates the course's files, in a checkout or in the installed package, and lists the lessons."""
 
 from __future__ import annotations
 
@@ -11,22 +11,27 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
-VARIABLE = "AURORA_LAB_COURSE"
+COURSE_ENV_VAR = "AURORA_LAB_COURSE"
 """Names another folder that holds `lessons`, `checks` and `solutions` (tests use it)."""
 
-WORKSPACE = "AURORA_LAB_WORKSPACE"
+WORKSPACE_ENV_VAR = "AURORA_LAB_WORKSPACE"
 """Names the learner's folder of notebooks."""
 
-SHARED = "looks.py"
-"""What exercises share: those of all lessons in `checks/`, those of one lesson in its folder there."""
+SHARED_CHECKS_FILE = "looks.py"
+"""Code that checks share. The file in `checks/` serves all lessons, and the one in a lesson's folder that lesson."""
+
+HOME_PAGE = "Home.md"
+"""The start page in the learner's folder, which says what to do next. See `home_page.py`."""
 
 
 class CourseError(Exception):
-    """The course's own files are missing or wrong; the message says which and what to do."""
+    """The course's files are missing or invalid. The message says which, and what to do."""
 
 
 @dataclass(frozen=True, slots=True)
-class Places:
+class CoursePaths:
+    """The folders and files of a course."""
+
     root: Path
 
     @property
@@ -43,63 +48,56 @@ class Places:
         """The authored sources and the solved notebooks; in a checkout only."""
         return self.root / "solutions"
 
-    def numbers(self) -> list[str]:
-        """The numbers (`05`) of the lessons that have a source, in order."""
+    def lesson_numbers(self) -> list[str]:
+        """Return the numbers (`05`) of the lessons that have a source, in order."""
         return sorted(path.name.partition("_")[0] for path in self.solutions.glob("[0-9][0-9]_*.py"))
 
-    def source(self, lesson: str) -> Path:
-        """The authored source of a lesson given by its number (`05`). Raises CourseError."""
-        return _the_one(self.solutions, f"{lesson}_*.py", f"lesson {lesson} has no source")
+    def source_path(self, lesson: str) -> Path:
+        """Return the authored source of the lesson with this number (`05`). Raises CourseError."""
+        return _glob_single(self.solutions, f"{lesson}_*.py", f"lesson {lesson} has no source")
 
-    def lesson(self, lesson: str) -> Path:
-        """The built notebook of a lesson given by its number. Raises CourseError."""
-        return _the_one(self.lessons, f"{lesson}_*.ipynb", f"lesson {lesson} has no notebook")
+    def notebook_path(self, lesson: str) -> Path:
+        """Return the built notebook of the lesson with this number. Raises CourseError."""
+        return _glob_single(self.lessons, f"{lesson}_*.ipynb", f"lesson {lesson} has no notebook")
 
-    def check_file(self, lesson: str) -> Path:
-        """The checks of a lesson given by its number: a folder, or a single file. Raises CourseError."""
+    def checks_path(self, lesson: str) -> Path:
+        """Return the folder or single file with a lesson's checks. Raises CourseError."""
         folder = self.checks / f"lesson_{lesson}"
         if folder.is_dir():
             return folder
-        return _the_one(self.checks, f"lesson_{lesson}.py", f"lesson {lesson} has no checks")
+        return _glob_single(self.checks, f"lesson_{lesson}.py", f"lesson {lesson} has no checks")
 
     def check_files(self, lesson: str) -> list[Path]:
-        """All files that only the checks of this lesson are made of."""
+        """Return the files of this lesson's checks, without those that all lessons share."""
         patterns = f"lesson_{lesson}*.py", f"lesson_{lesson}/[!.]*.py"
         return sorted(file for pattern in patterns for file in self.checks.glob(pattern))
 
 
-def find_places() -> Places:
-    """The folders named by `$AURORA_LAB_COURSE`, of the installed package, or of the checkout.
-
-    Raises CourseError.
-    """
-    if given := os.environ.get(VARIABLE):
-        return Places(Path(given).expanduser().absolute())
+def find_places() -> CoursePaths:
+    """Locate the course: in `$AURORA_LAB_COURSE`, the installed package, or the checkout. Raises CourseError."""
+    if override := os.environ.get(COURSE_ENV_VAR):
+        return CoursePaths(Path(override).expanduser().absolute())
     package = Path(__file__).resolve().parents[1]
     for root in (package / "_course", package.parent):
         if (root / "checks").is_dir() and (root / "lessons").is_dir():
-            return Places(root)
+            return CoursePaths(root)
     raise CourseError(
         f"The lessons are missing beside {package}. Install aurora-lab again, or name their folder "
-        f"with {VARIABLE}."
+        f"with {COURSE_ENV_VAR}."
     )
 
 
-def _the_one(folder: Path, pattern: str, otherwise: str) -> Path:
-    found = sorted(folder.glob(pattern))
-    if len(found) != 1:
-        raise CourseError(f"In {folder}: {otherwise} ({pattern} matches {len(found)} files).")
-    return found[0]
-
-
-# Lists the lessons, from their notebooks alone.
-
-HOME_PAGE = "Home.md"
-"""The page in the learner's folder that says how to go on; see `review.py`."""
+def _glob_single(folder: Path, pattern: str, error_message: str) -> Path:
+    matches = sorted(folder.glob(pattern))
+    if len(matches) != 1:
+        raise CourseError(f"In {folder}: {error_message} ({pattern} matches {len(matches)} files).")
+    return matches[0]
 
 
 @dataclass(frozen=True, slots=True)
-class Entry:
+class CatalogEntry:
+    """A summary of a lesson, read from its notebook."""
+
     number: str
     """Two digits."""
     title: str
@@ -108,58 +106,57 @@ class Entry:
     exercises: tuple[str, ...]
     """The ids of its exercises, in order."""
     path: Path
-    extras: frozenset[str] = frozenset()
+    optional_exercises: frozenset[str] = frozenset()
     """Exercises for learners with time left."""
-    predicted: tuple[str, ...] = ()
+    prediction_exercises: tuple[str, ...] = ()
     """Exercises that begin with a prediction."""
 
-    def left(self, done: Iterable[str]) -> list[str]:
-        """The exercises that are not done."""
+    def unsolved(self, done: Iterable[str]) -> list[str]:
         finished = set(done)
         return [exercise for exercise in self.exercises if exercise not in finished]
 
-    def due(self, done: Iterable[str]) -> list[str]:
-        """The exercises that must be done before the lesson is."""
-        return [exercise for exercise in self.left(done) if exercise not in self.extras]
+    def unsolved_required(self, done: Iterable[str]) -> list[str]:
+        """Return the unsolved exercises that aren't optional."""
+        return [exercise for exercise in self.unsolved(done) if exercise not in self.optional_exercises]
 
 
-def read_catalog(lessons: Path) -> list[Entry]:
-    """The lessons in a folder of built notebooks, in order. An unreadable notebook has no exercises.
+def read_catalog(lessons: Path) -> list[CatalogEntry]:
+    """List the lessons in a folder of built notebooks, in order. An unreadable notebook has no exercises.
 
-    Only notebooks that have changed are read again.
+    Results are cached until a notebook changes.
     """
     paths = (path for path in sorted(lessons.glob("*.ipynb")) if re.fullmatch(r"\d\d_\w+", path.stem))
-    return [_entry(path, path.stat().st_mtime_ns) for path in paths]
+    return [_read_catalog_entry(path, path.stat().st_mtime_ns) for path in paths]
 
 
-def first_open(entries: list[Entry], done: Set[str]) -> Entry | None:
-    """The first lesson that isn't done, or the last one if all are; None if there are no lessons."""
+def first_unfinished_lesson(entries: list[CatalogEntry], done: Set[str]) -> CatalogEntry | None:
+    """Return the first lesson that isn't done, the last one if all are, or None if there are no lessons."""
     for entry in entries:
-        if not entry.exercises or entry.due(done):
+        if not entry.exercises or entry.unsolved_required(done):
             return entry
     return entries[-1] if entries else None
 
 
 @lru_cache(64)
-def _entry(path: Path, _changed: int) -> Entry:
+def _read_catalog_entry(path: Path, _mtime_ns: int) -> CatalogEntry:
     number, _, slug = path.stem.partition("_")
-    about: dict[str, Any] = {}
+    metadata: dict[str, Any] = {}
     by_role: dict[str, list[str]] = {"check": [], "prediction": []}
     try:
         notebook = json.loads(path.read_text(encoding="utf-8"))
-        about = notebook["metadata"].get("aurora_lab", {})
+        metadata = notebook["metadata"].get("aurora_lab", {})
         marks = [cell["metadata"].get("aurora_lab", {}) for cell in notebook["cells"]]
-        for role, found in by_role.items():
-            found += [str(mark["exercise"]) for mark in marks if mark.get("role") == role]
+        for role, exercises in by_role.items():
+            exercises += [str(mark["exercise"]) for mark in marks if mark.get("role") == role]
     except (OSError, ValueError, KeyError, TypeError, AttributeError):
-        pass  # the list of lessons is shown all the same
-    title = str(about.get("title") or slug.replace("_", " "))
-    return Entry(
+        pass  # list the lesson anyway
+    title = str(metadata.get("title") or slug.replace("_", " "))
+    return CatalogEntry(
         number,
         title,
-        int(about.get("minutes") or 0),
+        int(metadata.get("minutes") or 0),
         tuple(by_role["check"]),
         path,
-        frozenset(about.get("extras") or ()),
+        frozenset(metadata.get("extras") or ()),
         tuple(by_role["prediction"]),
     )

@@ -1,8 +1,7 @@
-"""What a check can see of the region: the API's state, the event log, the router's journal, SQL on any instance.
+"""A check's read-only view of the region: API resources, events, the router's connection log, and SQL.
 
-Everything here reads. A check that wants to know what a learner's client would see connects as one (`ask`);
-everything else is asked as the region's own administrator, so that it does not depend on the learner's
-passwords and grants.
+To see what a learner's client would see, a check connects as a client (`query`). All other queries run as the
+region's administrator, so they don't depend on the learner's passwords and grants.
 """
 
 from __future__ import annotations
@@ -33,26 +32,32 @@ from aurora_lab.emulator.client.metering import (
 )
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET, TOKEN_HEADER, Home, RegionInfo
 from aurora_lab.emulator.endpoints.names import EndpointKind, dsql_endpoint, parse_host_name
+from aurora_lab.moved import old_names
 
 Document = dict[str, Any]
 Row = tuple[Any, ...]
 
-SECONDS = 20.0
-"""How long a check waits for one answer of the region, which takes milliseconds, and seconds on a busy machine."""
-LOADING_SECONDS = 60.0
-"""How long a check waits for CloudWatch or KMS, which the region loads when they are first used."""
+REQUEST_TIMEOUT_SECONDS = 20.0
+"""The timeout for one request to the region, which usually takes milliseconds, or seconds on a busy machine."""
+LAZY_SERVICE_TIMEOUT_SECONDS = 60.0
+"""The timeout for CloudWatch and KMS, which the region loads on first use."""
 DNS_TTL_SECONDS = 5.0
 """The TTL in AWS's zones (FACTS 3.16). The lab clock makes it shorter."""
-_DIRECTLY = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-_NOT_THERE = ("DBClusterNotFound", "DBInstanceNotFound", "DBClusterEndpointNotFound", "GlobalClusterNotFound")
-ACCESS_DENIED = 1045
-"""MySQL's number for a wrong password."""
-LOG_MINUTES = 20160
-"""The event log goes back 14 days; DescribeEvents shows one hour unless told otherwise."""
+_NO_PROXY_OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+_NOT_FOUND_CODES = (
+    "DBClusterNotFound",
+    "DBInstanceNotFound",
+    "DBClusterEndpointNotFound",
+    "GlobalClusterNotFound",
+)
+ER_ACCESS_DENIED_ERROR = 1045
+"""MySQL's error number for a wrong password."""
+EVENT_RETENTION_MINUTES = 20160
+"""The event log covers 14 days, but DescribeEvents returns only one hour by default."""
 
 
 class RegionGoneError(Exception):
-    """The region does not answer; the message says what to do."""
+    """The region doesn't respond. The message says what to do."""
 
 
 class SqlError(Exception):
@@ -61,7 +66,7 @@ class SqlError(Exception):
     def __init__(self, sqlstate: str, message: str) -> None:
         super().__init__(message)
         self.sqlstate = sqlstate
-        """As `42P01`: undefined table. Empty if no server answered."""
+        """Such as `42P01` (undefined table). Empty if no server answered."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,13 +80,25 @@ class Login:
 
 @dataclass(frozen=True, slots=True)
 class Connection:
-    """One connection that a client made, as the router's journal has it."""
+    """A client's connection, as recorded in the router's connection log."""
 
     at: datetime
     instance: str
-    """Where the name led at that moment."""
+    """The instance that the host name resolved to at that time."""
 
 
+@old_names(
+    ask="query",
+    ask_dsql="query_dsql",
+    changes="resources_in_transition",
+    closed="security_group_problems",
+    metered="metered_usage",
+    new_name="find_renamed_cluster",
+    of="from_home",
+    signs_in="can_log_in_to_mysql",
+    there="in_region",
+    warm="warm_up",
+)
 class RegionView:
     """Reads the region of one home. Methods raise RegionGoneError if the region does not answer."""
 
@@ -90,37 +107,40 @@ class RegionView:
         self._ca_file = ca_file
 
     @classmethod
-    def of(cls, home: Home) -> RegionView:
-        """The region that runs on this home. Raises RegionGoneError."""
+    def from_home(cls, home: Home) -> RegionView:
+        """Return a view of the region that runs in this home. Raise RegionGoneError if none does."""
         info = home.info()
         if info is None:
             raise RegionGoneError("No region runs. Start it with `aurora-lab start` in a terminal.")
         return cls(info, home.ca_file)
 
-    def there(self, region: str) -> RegionView:
-        """Another Region of the same lab, as `eu-west-1`."""
+    def in_region(self, region: str) -> RegionView:
+        """Return a view of another AWS Region of the same lab, such as `eu-west-1`."""
         return RegionView(replace(self.info, region=region), self._ca_file)
 
-    # The API.
+    # AWS APIs
 
     @cached_property
     def _rds(self) -> Any:
-        return self._client("rds")
+        return self._create_client("rds")
 
     @cached_property
-    def _scaling(self) -> Any:
-        return self._client("application-autoscaling")
+    def _autoscaling(self) -> Any:
+        return self._create_client("application-autoscaling")
 
     @cached_property
     def _dsql(self) -> Any:
-        return self._client("dsql")
+        return self._create_client("dsql")
 
-    def _client(self, service: str, seconds: float = SECONDS) -> Any:
-        # botocore and not boto3, which takes half as long again to load: a learner waits for it.
+    def _create_client(self, service: str, read_timeout: float = REQUEST_TIMEOUT_SECONDS) -> Any:
+        # Use botocore, because boto3 takes 50% longer to import while a learner waits.
         config = Config(
-            connect_timeout=SECONDS, read_timeout=seconds, retries={"total_max_attempts": 1}, proxies={}
+            connect_timeout=REQUEST_TIMEOUT_SECONDS,
+            read_timeout=read_timeout,
+            retries={"total_max_attempts": 1},
+            proxies={},
         )
-        return session().create_client(
+        return botocore_session().create_client(
             service,
             region_name=self.info.region,
             endpoint_url=self.info.url,
@@ -129,17 +149,17 @@ class RegionView:
             config=config,
         )
 
-    def warm(self) -> None:
-        """Read what a first question needs: it takes longer than the question."""
+    def warm_up(self) -> None:
+        """Load the API model in advance, because that takes longer than a request."""
         self.cluster("none")
 
     def cluster(self, identifier: str) -> Document | None:
-        """The DB cluster as DescribeDBClusters shows it, or None."""
-        return self._one("describe_db_clusters", "DBClusters", DBClusterIdentifier=identifier)
+        """Return the DB cluster from DescribeDBClusters, or None."""
+        return self._describe_one("describe_db_clusters", "DBClusters", DBClusterIdentifier=identifier)
 
-    def new_name(self, identifier: str) -> str | None:
-        """What the cluster is called now that was renamed from this identifier; None if there is none."""
-        for cluster in self._all("describe_db_clusters", "DBClusters"):
+    def find_renamed_cluster(self, identifier: str) -> str | None:
+        """Return the current identifier of the cluster that was renamed from `identifier`, or None."""
+        for cluster in self._describe_all("describe_db_clusters", "DBClusters"):
             name = cluster["DBClusterIdentifier"]
             renamed = f"Renamed cluster from {identifier} to {name}."
             if any(event["Message"] == renamed for event in self.events(name)):
@@ -147,126 +167,140 @@ class RegionView:
         return None
 
     def global_cluster(self, identifier: str) -> Document | None:
-        """The global database as DescribeGlobalClusters shows it, or None."""
-        return self._one("describe_global_clusters", "GlobalClusters", GlobalClusterIdentifier=identifier)
+        """Return the global database from DescribeGlobalClusters, or None."""
+        return self._describe_one(
+            "describe_global_clusters", "GlobalClusters", GlobalClusterIdentifier=identifier
+        )
 
     def instance(self, identifier: str) -> Document | None:
-        """The DB instance as DescribeDBInstances shows it, or None."""
-        return self._one("describe_db_instances", "DBInstances", DBInstanceIdentifier=identifier)
+        """Return the DB instance from DescribeDBInstances, or None."""
+        return self._describe_one("describe_db_instances", "DBInstances", DBInstanceIdentifier=identifier)
 
     def instances(self, cluster: str) -> dict[str, Document]:
         """The cluster's DB instances by identifier."""
-        found = self._all("describe_db_instances", "DBInstances")
+        instances = self._describe_all("describe_db_instances", "DBInstances")
         return {
-            item["DBInstanceIdentifier"]: item for item in found if item.get("DBClusterIdentifier") == cluster
+            item["DBInstanceIdentifier"]: item
+            for item in instances
+            if item.get("DBClusterIdentifier") == cluster
         }
 
     def endpoints(self, cluster: str) -> list[Document]:
-        """The cluster's endpoints, custom ones too, as DescribeDBClusterEndpoints shows them."""
+        """Return the cluster's endpoints from DescribeDBClusterEndpoints, including custom ones."""
         return [
             item
-            for item in self._all("describe_db_cluster_endpoints", "DBClusterEndpoints")
+            for item in self._describe_all("describe_db_cluster_endpoints", "DBClusterEndpoints")
             if item["DBClusterIdentifier"] == cluster
         ]
 
     def engine_versions(self, engine: str) -> set[str]:
         """The versions of an engine that the region offers."""
-        found = self._all("describe_db_engine_versions", "DBEngineVersions", Engine=engine)
-        return {str(item["EngineVersion"]) for item in found}
+        versions = self._describe_all("describe_db_engine_versions", "DBEngineVersions", Engine=engine)
+        return {str(item["EngineVersion"]) for item in versions}
 
     def events(self, identifier: str, source_type: str = "db-cluster") -> list[Document]:
-        """The events of one source, oldest first; deleted ones' too."""
-        return self._all(
+        """Return the events of one source, oldest first. The source may have been deleted."""
+        return self._describe_all(
             "describe_events",
             "Events",
             SourceIdentifier=identifier,
             SourceType=source_type,
-            Duration=LOG_MINUTES,
+            Duration=EVENT_RETENTION_MINUTES,
         )
 
     def logs(self, instance: str, count: int) -> list[str]:
-        """The ends of an instance's newest log files, the newest first."""
-        files = self._all("describe_db_log_files", "DescribeDBLogFiles", DBInstanceIdentifier=instance)
+        """Return the tails of an instance's `count` newest server log files, newest first."""
+        files = self._describe_all(
+            "describe_db_log_files", "DescribeDBLogFiles", DBInstanceIdentifier=instance
+        )
         files.sort(key=lambda file: -file["LastWritten"])
         download = functools.partial(self._rds.download_db_log_file_portion, DBInstanceIdentifier=instance)
         return [download(LogFileName=file["LogFileName"])["LogFileData"] for file in files[:count]]
 
     def snapshots(self) -> dict[str, Document]:
-        """The manual snapshots of clusters by identifier, also those of deleted ones."""
-        found = self._all("describe_db_cluster_snapshots", "DBClusterSnapshots", SnapshotType="manual")
-        return {item["DBClusterSnapshotIdentifier"]: item for item in found}
+        """Return the manual cluster snapshots by identifier, including those of deleted clusters."""
+        snapshots = self._describe_all(
+            "describe_db_cluster_snapshots", "DBClusterSnapshots", SnapshotType="manual"
+        )
+        return {item["DBClusterSnapshotIdentifier"]: item for item in snapshots}
 
     def backtracks(self, cluster: str) -> list[Document]:
         """The backtracks of an Aurora MySQL cluster, the newest first."""
-        return self._all("describe_db_cluster_backtracks", "DBClusterBacktracks", DBClusterIdentifier=cluster)
+        return self._describe_all(
+            "describe_db_cluster_backtracks", "DBClusterBacktracks", DBClusterIdentifier=cluster
+        )
 
     def parameters(self, group: str) -> dict[str, str]:
         """The values that were set in a DB cluster parameter group."""
-        found = self._all(
+        parameters = self._describe_all(
             "describe_db_cluster_parameters", "Parameters", DBClusterParameterGroupName=group, Source="user"
         )
-        return {item["ParameterName"]: item.get("ParameterValue", "") for item in found}
+        return {item["ParameterName"]: item.get("ParameterValue", "") for item in parameters}
 
     def branches(self, cluster: str) -> dict[str, Document]:
-        """The cluster's branches by name, as DescribeBranches shows them."""
-        found = self._all("describe_branches", "Branches", DBClusterIdentifier=cluster)
-        return {item["BranchName"]: item for item in found}
+        """Return the cluster's branches from DescribeBranches, by name."""
+        branches = self._describe_all("describe_branches", "Branches", DBClusterIdentifier=cluster)
+        return {item["BranchName"]: item for item in branches}
 
     def blue_green_deployments(self) -> list[Document]:
-        """All blue/green deployments, as DescribeBlueGreenDeployments shows them."""
-        return self._all("describe_blue_green_deployments", "BlueGreenDeployments")
+        """Return all deployments from DescribeBlueGreenDeployments."""
+        return self._describe_all("describe_blue_green_deployments", "BlueGreenDeployments")
 
     def key_state(self, key: str) -> str | None:
-        """The state of a KMS key, as `Enabled` or `Disabled`; None if KMS does not know it."""
+        """Return the state of a KMS key, such as `Enabled` or `Disabled`, or None for an unknown key."""
         try:
-            found = self._client("kms", LOADING_SECONDS).describe_key(KeyId=key)
+            response = self._create_client("kms", LAZY_SERVICE_TIMEOUT_SECONDS).describe_key(KeyId=key)
         except ClientError:
             return None
-        return str(found["KeyMetadata"]["KeyState"])
+        return str(response["KeyMetadata"]["KeyState"])
 
     def scalable_target(self, cluster: str) -> Document | None:
-        """The target of the cluster's readers as DescribeScalableTargets shows it, or None."""
-        found = self._scaled(
+        """Return the scalable target for the cluster's readers from DescribeScalableTargets, or None."""
+        targets = self._describe_scaling(
             "describe_scalable_targets", "ScalableTargets", ResourceIds=[f"cluster:{cluster}"]
         )
-        return found[0] if found else None
+        return targets[0] if targets else None
 
     def scaling_policies(self, cluster: str) -> dict[str, Document]:
-        """The policies of the cluster's readers by name."""
-        found = self._scaled("describe_scaling_policies", "ScalingPolicies", ResourceId=f"cluster:{cluster}")
-        return {item["PolicyName"]: item for item in found}
+        """Return the scaling policies for the cluster's readers, by name."""
+        policies = self._describe_scaling(
+            "describe_scaling_policies", "ScalingPolicies", ResourceId=f"cluster:{cluster}"
+        )
+        return {item["PolicyName"]: item for item in policies}
 
     def scaling_activities(self, cluster: str) -> list[Document]:
-        """The changes made to the cluster's readers, newest first."""
-        return self._scaled(
+        """Return the scaling activities for the cluster's readers, newest first."""
+        return self._describe_scaling(
             "describe_scaling_activities", "ScalingActivities", ResourceId=f"cluster:{cluster}"
         )
 
     def cooldowns(self, cluster: str) -> dict[str, float]:
-        """The ScaleOutCooldown, in seconds, that each scale-out of a policy met when it began, by its ActivityId."""
-        return self._lab(f"cooldowns?cluster={urllib.parse.quote(cluster)}")
+        """Return the ScaleOutCooldown, in seconds, that applied when each policy's scale-out began, by ActivityId."""
+        return self._call_lab_api(f"cooldowns?cluster={urllib.parse.quote(cluster)}")
 
     def dsql_clusters(self) -> dict[str, Document]:
-        """The DSQL clusters by identifier, each as GetCluster shows it."""
-        found = self._pages(self._dsql, "list_clusters", "clusters")
-        return {item["identifier"]: self._dsql.get_cluster(identifier=item["identifier"]) for item in found}
+        """Return the GetCluster response of each DSQL cluster, by identifier."""
+        summaries = self._paginate(self._dsql, "list_clusters", "clusters")
+        return {
+            item["identifier"]: self._dsql.get_cluster(identifier=item["identifier"]) for item in summaries
+        }
 
-    def _scaled(self, action: str, key: str, **parameters: Any) -> list[Document]:
-        return self._pages(self._scaling, action, key, ServiceNamespace="rds", **parameters)
+    def _describe_scaling(self, action: str, key: str, **parameters: Any) -> list[Document]:
+        return self._paginate(self._autoscaling, action, key, ServiceNamespace="rds", **parameters)
 
-    def _one(self, action: str, key: str, **parameters: Any) -> Document | None:
-        found = self._all(action, key, **parameters)
-        return found[0] if found else None
+    def _describe_one(self, action: str, key: str, **parameters: Any) -> Document | None:
+        items = self._describe_all(action, key, **parameters)
+        return items[0] if items else None
 
-    def _all(self, action: str, key: str, **parameters: Any) -> list[Document]:
-        return self._pages(self._rds, action, key, **parameters)
+    def _describe_all(self, action: str, key: str, **parameters: Any) -> list[Document]:
+        return self._paginate(self._rds, action, key, **parameters)
 
-    def _pages(self, service: Any, action: str, key: str, **parameters: Any) -> list[Document]:
+    def _paginate(self, service: Any, action: str, key: str, **parameters: Any) -> list[Document]:
         try:
             pages = service.get_paginator(action).paginate(**parameters)
             return [item for page in pages for item in page[key]]
         except ClientError as error:
-            if error.response["Error"]["Code"].startswith(_NOT_THERE):
+            if error.response["Error"]["Code"].startswith(_NOT_FOUND_CODES):
                 return []
             raise RegionGoneError(f"The region refused {action}: {error}.") from error
         except BotoCoreError as error:
@@ -275,24 +309,26 @@ class RegionView:
                 "your clusters and their data are kept."
             ) from error
 
-    # The databases.
+    # SQL
 
     def sql(self, instance: str, query: str, *parameters: Any, database: str = "postgres") -> list[Row]:
-        """Rows of a query on one instance, asked as the region's administrator in a read-only transaction.
+        """Run a query on one instance as the region's administrator, in a read-only transaction.
 
         Raises SqlError.
         """
         body = {"instance": instance, "database": database, "sql": query, "parameters": list(parameters)}
-        answer = self._lab("sql", body)
-        return [tuple(row) for row in answer["rows"]]
+        response = self._call_lab_api("sql", body)
+        return [tuple(row) for row in response["rows"]]
 
     def mysql(self, instance: str, query: str, *parameters: Any) -> list[Row]:
-        """As `sql`, on an instance of Aurora MySQL: the query names its tables' database. Raises SqlError."""
-        answer = self._lab("mysql-sql", {"instance": instance, "sql": query, "parameters": list(parameters)})
-        return [tuple(row) for row in answer["rows"]]
+        """Like `sql`, for Aurora MySQL. Table names must include their database. Raises SqlError."""
+        response = self._call_lab_api(
+            "mysql-sql", {"instance": instance, "sql": query, "parameters": list(parameters)}
+        )
+        return [tuple(row) for row in response["rows"]]
 
-    def ask(self, host: str, query: str, login: Login) -> list[Row]:
-        """Rows of a query by a new connection to an endpoint, as a client with full verification makes it.
+    def query(self, host: str, query: str, login: Login) -> list[Row]:
+        """Run a query as a client would, on a new connection to an endpoint with sslmode=verify-full.
 
         Raises SqlError.
         """
@@ -300,24 +336,24 @@ class RegionView:
             with psycopg.connect(
                 host=host,
                 hostaddr=self.info.address,
-                port=self._port(host),
+                port=self._endpoint_port(host),
                 user=login.user,
                 password=login.password,
                 dbname=login.database,
                 sslmode="verify-full",
                 sslrootcert=str(self._ca_file),
-                connect_timeout=int(SECONDS),
+                connect_timeout=int(REQUEST_TIMEOUT_SECONDS),
                 application_name="aurora-lab check",
             ) as connection:
                 return connection.execute(query.encode()).fetchall()
         except psycopg.Error as error:
             raise SqlError(error.sqlstate or "", str(error).strip().splitlines()[0]) from error
 
-    def signs_in(self, host: str, login: Login) -> bool:
-        """Whether an endpoint of Aurora MySQL takes this password. Raises SqlError if it doesn't get that far."""
-        import pymysql  # noqa: PLC0415 - only who works with MySQL waits for it
+    def can_log_in_to_mysql(self, host: str, login: Login) -> bool:
+        """Return whether an Aurora MySQL endpoint accepts the login. Raise SqlError for any other failure."""
+        import pymysql  # noqa: PLC0415 - slow to import, and only MySQL lessons need it
 
-        address, port = self._lab("names")["doors"][host]
+        address, port = self._call_lab_api("names")["doors"][host]
         try:
             pymysql.connect(
                 host=address,
@@ -325,120 +361,128 @@ class RegionView:
                 user=login.user,
                 password=login.password,
                 ssl_ca=str(self._ca_file),
-                connect_timeout=int(SECONDS),
+                connect_timeout=int(REQUEST_TIMEOUT_SECONDS),
             ).close()
         except pymysql.Error as error:
-            if error.args[0] == ACCESS_DENIED:
+            if error.args[0] == ER_ACCESS_DENIED_ERROR:
                 return False
             raise SqlError("", str(error.args[-1])) from error
         return True
 
-    def _port(self, host: str) -> int:
+    def _endpoint_port(self, host: str) -> int:
         """The port of an endpoint, which a learner may have changed."""
-        named = parse_host_name(host)
-        if named is None or named.region != self.info.region:
+        parsed = parse_host_name(host)
+        if parsed is None or parsed.region != self.info.region:
             return self.info.port
-        if named.kind is EndpointKind.INSTANCE:
-            instance = self.instance(named.name)
+        if parsed.kind is EndpointKind.INSTANCE:
+            instance = self.instance(parsed.name)
             return (
                 int(instance["Endpoint"]["Port"]) if instance and "Endpoint" in instance else self.info.port
             )
-        cluster: str | None = named.name
-        if named.kind is EndpointKind.CUSTOM:
-            found = self._all("describe_db_cluster_endpoints", "DBClusterEndpoints")
+        cluster: str | None = parsed.name
+        if parsed.kind is EndpointKind.CUSTOM:
+            endpoints = self._describe_all("describe_db_cluster_endpoints", "DBClusterEndpoints")
             cluster = next(
-                (item["DBClusterIdentifier"] for item in found if item.get("Endpoint") == host), None
+                (item["DBClusterIdentifier"] for item in endpoints if item.get("Endpoint") == host), None
             )
-        shown = self.cluster(cluster) if cluster else None
-        return int(shown["Port"]) if shown else self.info.port
+        document = self.cluster(cluster) if cluster else None
+        return int(document["Port"]) if document else self.info.port
 
-    def ask_dsql(self, identifier: str, query: str) -> list[Row]:
-        """Rows of a query on a DSQL cluster, by a new connection of user `admin`. Raises SqlError."""
+    def query_dsql(self, identifier: str, query: str) -> list[Row]:
+        """Run a query on a new connection to a DSQL cluster, as the user `admin`. Raises SqlError."""
         host = dsql_endpoint(identifier, self.info.region)
         token = self._dsql.generate_db_connect_admin_auth_token(host, self.info.region)
-        return self.ask(host, query, Login("admin", token, "postgres"))
+        return self.query(host, query, Login("admin", token, "postgres"))
 
-    # The region's own interface.
+    # The lab's API (/_lab/)
 
     def status(self) -> Document:
-        """All that the lab knows of the region, as `aurora-lab status --json` prints it."""
-        return self._lab("status")
+        """Return the region's full status, as `aurora-lab status --json` prints it."""
+        return self._call_lab_api("status")
 
     def dsql_transactions(self, identifier: str) -> list[Document]:
-        """How the newest transactions of a DSQL cluster ended, oldest first: `began` and `ended` (ISO 8601), `outcome`
-        (`committed`, `rolled back`, `OC000`, `OC001`), `rows` changed, whether it `locked` rows (FOR UPDATE), and
-        whether it was a `block` (BEGIN … COMMIT). Single reads are not in it.
+        """Return a DSQL cluster's most recent transactions, oldest first. Single reads are omitted.
+
+        Each has "began" and "ended" (ISO 8601), "outcome" ("committed", "rolled back", "OC000" or "OC001"), "rows"
+        (the number changed), "locked" (whether it used FOR UPDATE) and "block" (whether it used BEGIN … COMMIT).
         """
-        found: list[Document] = self._lab(f"dsql?cluster={urllib.parse.quote(identifier)}")["transactions"]
-        return found
+        transactions: list[Document] = self._call_lab_api(f"dsql?cluster={urllib.parse.quote(identifier)}")[
+            "transactions"
+        ]
+        return transactions
 
     def problems(self) -> list[str]:
-        """The causes that keep clusters and instances from running, a sentence each that says what to do."""
-        return [str(cause) for cause in self._lab("problems")["problems"]]
+        """Return a message, with a remedy, for each problem that keeps clusters or instances from running."""
+        return [str(cause) for cause in self._call_lab_api("problems")["problems"]]
 
-    def closed(self) -> list[str]:
-        """Why security groups keep programs from instances, a sentence each that says what to do."""
-        return [str(cause) for cause in self._lab("closed")["closed"]]
+    def security_group_problems(self) -> list[str]:
+        """Return a message, with a remedy, for each case of a security group blocking connections to instances."""
+        return [str(cause) for cause in self._call_lab_api("closed")["closed"]]
 
-    def changes(self) -> list[str]:
-        """The clusters and instances that are in the middle of something: `creating`, `failing-over`, …"""
-        clusters = self._all("describe_db_clusters", "DBClusters")
-        instances = self._all("describe_db_instances", "DBInstances")
-        found = [(item["DBClusterIdentifier"], item["Status"]) for item in clusters]
-        found += [(item["DBInstanceIdentifier"], item["DBInstanceStatus"]) for item in instances]
-        return [name for name, status in found if status.endswith("ing") or status == "failing-over"]
+    def resources_in_transition(self) -> list[str]:
+        """Return the identifiers of clusters and instances with a status such as `creating` or `failing-over`."""
+        clusters = self._describe_all("describe_db_clusters", "DBClusters")
+        instances = self._describe_all("describe_db_instances", "DBInstances")
+        statuses = [(item["DBClusterIdentifier"], item["Status"]) for item in clusters]
+        statuses += [(item["DBInstanceIdentifier"], item["DBInstanceStatus"]) for item in instances]
+        return [name for name, status in statuses if status.endswith("ing") or status == "failing-over"]
 
     def connections(self, host: str) -> list[Connection]:
-        """The connections made to this host name, oldest first, and where the router led each."""
-        answer = self._lab(f"connections?host={urllib.parse.quote(host)}")
+        """Return the connections to this host name, oldest first, each with the instance that it reached."""
+        response = self._call_lab_api(f"connections?host={urllib.parse.quote(host)}")
         return [
-            Connection(datetime.fromisoformat(item["at"]), item["instance"]) for item in answer["connections"]
+            Connection(datetime.fromisoformat(item["at"]), item["instance"])
+            for item in response["connections"]
         ]
 
     def dns_ttl(self) -> float:
-        """How long an answer of DNS lives here, in real seconds (FACTS 3.16)."""
-        return DNS_TTL_SECONDS / float(self._lab("clock")["scale"])
+        """Return the TTL of DNS answers in real seconds (FACTS 3.16)."""
+        return DNS_TTL_SECONDS / float(self._call_lab_api("clock")["scale"])
 
-    def metered(self, cluster: str) -> MeteredUsage | None:
-        """The cluster's billed usage until now; None if there never was a cluster of this name."""
+    def metered_usage(self, cluster: str) -> MeteredUsage | None:
+        """Return the cluster's billable usage so far, or None if no cluster ever had this name."""
         try:
-            source = CloudWatchMetrics(self._client("cloudwatch", LOADING_SECONDS))
-            return measure_cluster_usage(self._lab("ledger"), source, cluster)
+            source = CloudWatchMetrics(self._create_client("cloudwatch", LAZY_SERVICE_TIMEOUT_SECONDS))
+            return measure_cluster_usage(self._call_lab_api("ledger"), source, cluster)
         except UnknownClusterError:
             return None
         except RegionError as error:
             raise RegionGoneError(str(error)) from error
 
     def metric(self, cluster: str, name: str, since: datetime) -> list[tuple[datetime, float]]:
-        """CloudWatch's values of a cluster's metric since a moment, oldest first."""
-        source = CloudWatchMetrics(self._client("cloudwatch", LOADING_SECONDS))
+        """Return the CloudWatch data points of a cluster's metric since a given time, oldest first."""
+        source = CloudWatchMetrics(self._create_client("cloudwatch", LAZY_SERVICE_TIMEOUT_SECONDS))
         try:
             return list(source.fetch_series(name, "DBClusterIdentifier", cluster, since, datetime.now(UTC)))
         except RegionError as error:
             raise RegionGoneError(str(error)) from error
 
     def capacity(self, cluster: str) -> list[Document]:
-        """The capacity over time of each serverless instance that a cluster has or had: `instance`, and `points` of
-        when (seconds since the epoch), `acus` and the `scale` of the lab clock, each good until the next.
-        """
-        found: list[Document] = self._lab(f"capacity?cluster={urllib.parse.quote(cluster)}")["instances"]
-        return found
+        """Return the capacity history of each current or former serverless instance of a cluster.
 
-    def _lab(self, path: str, body: Document | None = None) -> Document:
-        sign = "&" if "?" in path else "?"
+        Each item has "instance" and "points". A point has its time (seconds since the epoch), "acus" and the lab
+        clock's "scale", and applies until the next point.
+        """
+        instances: list[Document] = self._call_lab_api(f"capacity?cluster={urllib.parse.quote(cluster)}")[
+            "instances"
+        ]
+        return instances
+
+    def _call_lab_api(self, path: str, body: Document | None = None) -> Document:
+        separator = "&" if "?" in path else "?"
         request = urllib.request.Request(
-            f"{self.info.url}/_lab/{path}{sign}region={self.info.region}",
+            f"{self.info.url}/_lab/{path}{separator}region={self.info.region}",
             data=None if body is None else json.dumps(body).encode(),
             headers={TOKEN_HEADER: self.info.token, "Content-Type": "application/json"},
         )
         try:
-            with _DIRECTLY.open(request, timeout=SECONDS) as response:
+            with _NO_PROXY_OPENER.open(request, timeout=REQUEST_TIMEOUT_SECONDS) as response:
                 return dict(json.load(response))
         except urllib.error.HTTPError as error:
             with error:
-                sentence = str(_json(error.read()).get("error", error))
-            state = re.match(r"[0-9A-Z]{5}(?= )", sentence)
-            raise SqlError(state[0] if state else "", sentence) from error
+                message = str(_parse_json_object(error.read()).get("error", error))
+            state = re.match(r"[0-9A-Z]{5}(?= )", message)
+            raise SqlError(state[0] if state else "", message) from error
         except OSError as error:
             raise RegionGoneError(
                 "The region does not answer. Start it again with `aurora-lab start` in a terminal."
@@ -446,14 +490,14 @@ class RegionView:
 
 
 @functools.cache
-def session() -> Any:
-    """Kept, because it takes longer to read the API's model than to run a check."""
+def botocore_session() -> Any:
+    """Cached, because loading the API model takes longer than running a check."""
     return botocore.session.Session()
 
 
-def _json(text: bytes) -> Document:
+def _parse_json_object(text: bytes) -> Document:
     try:
-        found = json.loads(text)
+        parsed = json.loads(text)
     except ValueError:
         return {}
-    return found if isinstance(found, dict) else {}
+    return parsed if isinstance(parsed, dict) else {}

@@ -1,7 +1,7 @@
-"""`lab.resume()`: defines again what the lesson's own cells had defined before the kernel was restarted.
+"""Implements `lab.resume()`, which restores a lesson's definitions after a kernel restart.
 
-Cells that make clusters, break something or measure aren't run again: only those statements of given cells are executed
-that define something, and at most ask what there is. The region keeps the rest.
+Cells that create clusters, inject faults or measure aren't run again. Only those statements of given cells run that
+define something and at most read from the region. The region itself keeps the remaining state.
 """
 
 from __future__ import annotations
@@ -14,59 +14,62 @@ from pathlib import Path
 from typing import Any
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.cards import Card, Mood
+from aurora_lab.course.cards import Card, Status
+from aurora_lab.course.lesson_record import LessonRecord
 from aurora_lab.course.places import CourseError, find_places
-from aurora_lab.course.progress import LessonRecord
 from aurora_lab.emulator.controlplane.home import Home
 
-HARMLESS = re.compile(
+READ_ONLY_CALLS = re.compile(
     r"boto3\.client|os\.environ\.(update|get)|lab\.(cluster|minute|dns_ttl)|re\.compile|json\.loads|ConnectionPool|create_engine"
     r"|[\w.\[\]()'\"]+\.(describe_\w+|list_\w+|about|instances|get|get_cluster|proxy|generate_db_auth_token|get_secret_value|items|keys|values|split|strip|lower|upper|join|format)"
     r"|str|int|float|bool|list|dict|set|tuple|sorted|len|range|max|min|sum|zip|enumerate|round|abs|next|iter"
     r"|Counter|datetime|timedelta|Path|partial|Fraction"
 )
-"""Calls that only look or compute."""
-DEFINING = (ast.Import, ast.ImportFrom, ast.FunctionDef, ast.ClassDef, ast.Assign, ast.AnnAssign)
+"""Calls that only read or compute."""
+DEFINING_NODES = (ast.Import, ast.ImportFrom, ast.FunctionDef, ast.ClassDef, ast.Assign, ast.AnnAssign)
 
-SHOWN = 12
-"""Names that a card lists at most."""
+MAX_LISTED_NAMES = 12
 
 Transform = Callable[[str], str]
-"""A cell as Python: IPython's own lines (`!psql …`) become calls."""
+"""Converts a cell to plain Python: IPython syntax (`!psql …`) becomes calls."""
 
 
-def resume(home: Home, lesson: str, shell: Any) -> Card:
-    """Define in the notebook what the lesson had defined where the learner was. Raises CourseError."""
-    lesson = lesson.zfill(2) if lesson else _open_lesson() or _last_lesson(home)
+def resume_lesson(home: Home, lesson: str, shell: Any) -> Card:
+    """Restore the lesson's definitions and evidence up to the learner's latest exercise. Raises CourseError."""
+    lesson = lesson.zfill(2) if lesson else _current_notebook_lesson() or _most_recent_lesson(home)
     if shell is None:
         raise CourseError("This works in a notebook: run it in a cell.")
-    entries = LessonRecord(home, lesson).all()
-    source = find_places().lesson(lesson)
+    entries = LessonRecord(home, lesson).entries()
+    source = find_places().notebook_path(lesson)
     namespace = shell.user_ns
     skipped: set[str] = set()
     until = max(entries, default=f"{lesson}.0")
-    known, missing = define(statements(source, until, shell.transform_cell, skipped), namespace)
+    defined, missing = execute_definitions(
+        lesson_definitions(source, until, shell.transform_cell, skipped), namespace
+    )
     for entry in entries.values():
         for name, value in entry.get("evidence", {}).items():
             if value is not None and name not in namespace:
-                namespace[name] = _numbered(value)
-                known.append(name)
+                namespace[name] = _restore_int_keys(value)
+                defined.append(name)
     missing += sorted(skipped - set(missing) - set(namespace))
-    rows = [("Defined", _listed(known))]
+    rows = [("Defined", _format_names(defined))]
     if missing:
-        rows.append(("Missing", f"{_listed(missing)}. If you need one of them, run the cell that sets it."))
-    return Card(Mood.NOTE, f"Lesson {lesson}: this kernel has your definitions back.", tuple(rows))
+        rows.append(
+            ("Missing", f"{_format_names(missing)}. If you need one of them, run the cell that sets it.")
+        )
+    return Card(Status.INFO, f"Lesson {lesson}: this kernel has your definitions back.", tuple(rows))
 
 
-def _numbered(value: Any) -> Any:
-    """The evidence as it was, with numbers as keys, which JSON has turned into text."""
+def _restore_int_keys(value: Any) -> Any:
+    """Convert a dict's keys back to integers if JSON turned them into strings."""
     if isinstance(value, dict) and value and all(re.fullmatch("-?[0-9]+", key) for key in value):
         return {int(key): item for key, item in value.items()}
     return value
 
 
-def by_checkpoint(exercise: str) -> bool:
-    """Whether the notebook that's open, as it was saved last, has a checkpoint's answer to an exercise."""
+def is_answered_by_checkpoint(exercise: str) -> bool:
+    """Return whether the open notebook, as last saved, has a checkpoint's answer to the exercise."""
     notebook = Path(os.environ.get("JPY_SESSION_NAME", ""))
     if not notebook.is_file():
         return False
@@ -75,19 +78,20 @@ def by_checkpoint(exercise: str) -> bool:
     except notebooks.NotebookError:
         return False
     return any(
-        notebooks.mark(cell).get("exercise") == exercise and notebooks.is_filled_in(cell) for cell in cells
+        notebooks.cell_mark(cell).get("exercise") == exercise and notebooks.has_checkpoint_answer(cell)
+        for cell in cells
     )
 
 
-def _open_lesson() -> str:
-    """The lesson whose notebook this kernel belongs to, as Jupyter tells it; empty elsewhere."""
+def _current_notebook_lesson() -> str:
+    """Return the lesson of this kernel's notebook according to Jupyter, or "" if unknown."""
     notebook = Path(os.environ.get("JPY_SESSION_NAME", "")).name
-    found = re.match(r"(\d\d)_.*\.ipynb$", notebook)
-    return found[1] if found and found[1] in find_places().numbers() else ""
+    match = re.match(r"(\d\d)_.*\.ipynb$", notebook)
+    return match[1] if match and match[1] in find_places().lesson_numbers() else ""
 
 
-def _last_lesson(home: Home) -> str:
-    """The lesson that was worked on last. Raises CourseError."""
+def _most_recent_lesson(home: Home) -> str:
+    """Return the lesson that the learner worked on last. Raise CourseError if there is none."""
     records = (home.folder / "course").glob("lesson-[0-9][0-9].json")
     newest = max(records, key=lambda path: path.stat().st_mtime, default=None)
     if newest is None:
@@ -95,82 +99,92 @@ def _last_lesson(home: Home) -> str:
     return newest.stem.removeprefix("lesson-")
 
 
-def _listed(found: list[str]) -> str:
-    more = f" and {len(found) - SHOWN} more" if len(found) > SHOWN else ""
-    return (", ".join(f"`{name}`" for name in found[:SHOWN]) or "nothing") + more
+def _format_names(variable_names: list[str]) -> str:
+    suffix = (
+        f" and {len(variable_names) - MAX_LISTED_NAMES} more"
+        if len(variable_names) > MAX_LISTED_NAMES
+        else ""
+    )
+    return (", ".join(f"`{name}`" for name in variable_names[:MAX_LISTED_NAMES]) or "nothing") + suffix
 
 
-def statements(
+def lesson_definitions(
     lesson: Path, until: str, transform: Transform, skipped: set[str] | None = None
 ) -> Iterator[ast.stmt]:
-    """What the given cells define, up to the answer of the exercise behind `until` (as `08.3`).
+    """Yield the definitions in given cells, up to the answer of the exercise after `until` (such as `08.3`).
 
-    `skipped` gets the names that only an experiment sets.
+    Names that only an experiment assigns are added to `skipped`.
     """
-    looking: set[str] = set()  # the lesson's own functions that change nothing
+    read_only_functions: set[str] = set()
     for cell in notebooks.read(lesson).cells:
-        about = cell.metadata.get("aurora_lab", {})
-        if about.get("role") == "answer" and about.get("exercise", "") > until:
+        mark = cell.metadata.get("aurora_lab", {})
+        if mark.get("role") == "answer" and mark.get("exercise", "") > until:
             return
-        if cell.cell_type == "code" and about.get("role") == "given":
-            yield from defining(cell.source, transform, looking, skipped)
+        if cell.cell_type == "code" and mark.get("role") == "given":
+            yield from cell_definitions(cell.source, transform, read_only_functions, skipped)
 
 
-def defining(
-    source: str, transform: Transform, looking: set[str], skipped: set[str] | None = None
+def cell_definitions(
+    source: str, transform: Transform, read_only_functions: set[str], skipped: set[str] | None = None
 ) -> Iterator[ast.stmt]:
-    """What a cell defines. `looking` has the functions so far that change nothing, and gets those of this cell."""
+    """Yield a cell's side-effect-free definitions, and add its read-only functions to `read_only_functions`."""
     try:
         body = ast.parse(transform(source)).body
     except (SyntaxError, ValueError):
         return  # a cell in another language
-    for each in body:
-        if isinstance(each, ast.FunctionDef) and _only_looks(each, looking):
-            looking.add(each.name)
-        if _defines(each, looking):
-            yield each
-        elif skipped is not None and isinstance(each, ast.Assign):
-            skipped |= names(each)
+    for statement in body:
+        if isinstance(statement, ast.FunctionDef) and _is_read_only(statement, read_only_functions):
+            read_only_functions.add(statement.name)
+        if _is_safe_definition(statement, read_only_functions):
+            yield statement
+        elif skipped is not None and isinstance(statement, ast.Assign):
+            skipped |= assigned_names(statement)
 
 
-def names(statement: ast.AST) -> set[str]:
-    """The names that a statement gives a value to."""
+def assigned_names(statement: ast.AST) -> set[str]:
+    """Return the names that a statement assigns, imports or defines."""
     if isinstance(statement, ast.Import | ast.ImportFrom):
-        return {(each.asname or each.name).partition(".")[0] for each in statement.names}
+        return {(node.asname or node.name).partition(".")[0] for node in statement.names}
     if isinstance(statement, ast.FunctionDef | ast.ClassDef):
         return {statement.name}
     return {
-        each.id
-        for each in ast.walk(statement)
-        if isinstance(each, ast.Name) and isinstance(each.ctx, ast.Store)
+        node.id
+        for node in ast.walk(statement)
+        if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store)
     }
 
 
-def define(found: Iterator[ast.stmt], namespace: MutableMapping[str, Any]) -> tuple[list[str], list[str]]:
-    """Execute statements in a notebook's namespace; returns the names that it has now, and those that failed."""
-    there: dict[str, bool] = {}
-    for statement in found:
+def execute_definitions(
+    definitions: Iterator[ast.stmt], namespace: MutableMapping[str, Any]
+) -> tuple[list[str], list[str]]:
+    """Execute statements in a notebook's namespace. Return the names that were defined, and those that failed."""
+    is_defined: dict[str, bool] = {}
+    for statement in definitions:
         code = compile(ast.Module([statement], []), "<lab.resume>", "exec")
         try:
             exec(code, namespace)  # type: ignore[arg-type]
         except Exception:
-            # It needs something that only an experiment makes.
-            there |= dict.fromkeys(names(statement) - set(namespace), False)
+            # The statement needs a value that only an experiment creates.
+            is_defined |= dict.fromkeys(assigned_names(statement) - set(namespace), False)
         else:
-            there |= dict.fromkeys(names(statement), True)
-    return [name for name in there if there[name]], [name for name in there if not there[name]]
+            is_defined |= dict.fromkeys(assigned_names(statement), True)
+    return [name for name in is_defined if is_defined[name]], [
+        name for name in is_defined if not is_defined[name]
+    ]
 
 
-def _defines(statement: ast.stmt, looking: Collection[str] = ()) -> bool:
-    update = isinstance(statement, ast.Expr) and ast.unparse(statement).startswith("os.environ.update(")
-    if not update and not isinstance(statement, DEFINING):
+def _is_safe_definition(statement: ast.stmt, read_only_functions: Collection[str] = ()) -> bool:
+    is_environ_update = isinstance(statement, ast.Expr) and ast.unparse(statement).startswith(
+        "os.environ.update("
+    )
+    if not is_environ_update and not isinstance(statement, DEFINING_NODES):
         return False
     if isinstance(statement, ast.FunctionDef | ast.ClassDef):
         return True
-    return _only_looks(statement, looking)
+    return _is_read_only(statement, read_only_functions)
 
 
-def _only_looks(statement: ast.stmt, looking: Collection[str]) -> bool:
-    """Whether everything that it calls is harmless, or one of these functions."""
-    calls = (ast.unparse(each.func) for each in ast.walk(statement) if isinstance(each, ast.Call))
-    return all(HARMLESS.fullmatch(each) or each in looking for each in calls)
+def _is_read_only(statement: ast.stmt, read_only_functions: Collection[str]) -> bool:
+    """Return whether every call in the statement is in READ_ONLY_CALLS or `read_only_functions`."""
+    calls = (ast.unparse(node.func) for node in ast.walk(statement) if isinstance(node, ast.Call))
+    return all(READ_ONLY_CALLS.fullmatch(call) or call in read_only_functions for call in calls)

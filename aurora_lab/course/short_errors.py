@@ -1,7 +1,7 @@
-"""Shortens errors of AWS and of databases to what a learner needs: the error, and the line of the notebook.
+"""Shortens tracebacks of AWS and database errors to the message and the notebook's lines.
 
-Their tracebacks are forty lines of a library's own code. IPython asks an exception how it wants to be shown
-(`_render_traceback_`), whatever the front end.
+The full tracebacks are forty lines of library code. IPython calls an exception's `_render_traceback_` in every front
+end.
 """
 
 from __future__ import annotations
@@ -12,37 +12,37 @@ from types import TracebackType
 import psycopg
 from botocore.exceptions import BotoCoreError, ClientError
 
-NOTEBOOK = "__main__"
-"""The module that a notebook's cells are."""
-EXISTS = (
+NOTEBOOK_MODULE = "__main__"
+"""The module in which a notebook's cells run."""
+ALREADY_EXISTS_HINT = (
     "It is there already: perhaps this cell was run before. What comes after this line was not run now. After a "
     "restart of the kernel, `lab.resume()` does the rest."
 )
 
 
-def shorten(*kinds: type[Exception]) -> None:
-    """Have these errors shown short in this process; without any, those of botocore and psycopg."""
-    for kind in kinds or (ClientError, BotoCoreError, psycopg.Error):
-        kind._render_traceback_ = _lines  # type: ignore[attr-defined]
+def shorten_tracebacks(*error_types: type[Exception]) -> None:
+    """Shorten the tracebacks of these exception types in this process. The default is botocore's and psycopg's."""
+    for error_type in error_types or (ClientError, BotoCoreError, psycopg.Error):
+        error_type._render_traceback_ = _render_short_traceback  # type: ignore[attr-defined]
 
 
-def _lines(error: BaseException) -> list[str]:
-    """An error's name and message, and the notebook's own lines that led to it."""
-    shown = [f"\x1b[31m{_name(error)}\x1b[0m: {_message(error)}"]
-    shown += [f"    line {number}: {source}" for number, source in _own_lines(error.__traceback__)]
-    if _name(error).endswith(("AlreadyExists", "AlreadyExistsFault")):
-        shown.append(EXISTS)
-    return shown
+def _render_short_traceback(error: BaseException) -> list[str]:
+    """Return the error's name and message, and the notebook lines in its traceback."""
+    lines = [f"\x1b[31m{_error_name(error)}\x1b[0m: {_error_message(error)}"]
+    lines += [f"    line {number}: {source}" for number, source in _notebook_lines(error.__traceback__)]
+    if _error_name(error).endswith(("AlreadyExists", "AlreadyExistsFault")):
+        lines.append(ALREADY_EXISTS_HINT)
+    return lines
 
 
-def _name(error: BaseException) -> str:
-    """As the service or the database names it."""
+def _error_name(error: BaseException) -> str:
+    """Return AWS's error code, or else the name of the exception's class."""
     if isinstance(error, ClientError):
         return str(error.response["Error"].get("Code", type(error).__name__))
     return type(error).__name__
 
 
-def _message(error: BaseException) -> str:
+def _error_message(error: BaseException) -> str:
     if isinstance(error, ClientError):
         return str(error.response["Error"].get("Message", error))
     if type(error).__module__.startswith("pymysql") and len(error.args) == 2:
@@ -51,12 +51,12 @@ def _message(error: BaseException) -> str:
     return str(error)
 
 
-def _own_lines(trace: TracebackType | None) -> list[tuple[int, str]]:
-    """The lines of cells that an error came through, the outermost first."""
+def _notebook_lines(trace: TracebackType | None) -> list[tuple[int, str]]:
+    """Return (line number, source) for each traceback frame in a notebook cell, outermost first."""
     frames = [frame for frame, _ in traceback.walk_tb(trace)]
-    found = zip(frames, traceback.extract_tb(trace), strict=True)
+    entries = zip(frames, traceback.extract_tb(trace), strict=True)
     return [
         (line.lineno or 0, line.line or "")
-        for frame, line in found
-        if frame.f_globals.get("__name__") == NOTEBOOK
+        for frame, line in entries
+        if frame.f_globals.get("__name__") == NOTEBOOK_MODULE
     ]

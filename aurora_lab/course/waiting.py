@@ -1,4 +1,4 @@
-"""How a lesson waits: never silently for long, and never at a second that only a fast machine keeps."""
+"""Waiting in lessons. Long waits print their reason, and stall timeouts keep them from failing on slow machines."""
 
 from __future__ import annotations
 
@@ -7,103 +7,109 @@ from datetime import UTC, datetime
 from time import monotonic, sleep
 from typing import Any
 
-from aurora_lab.course.real_aws.cells import to_stdout
+from aurora_lab.course.output import print_line
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
-Sign = Callable[[], Hashable]
+ProgressProbe = Callable[[], Hashable]
 
-SAID_AFTER = 5.0
-"""Seconds after which a wait says what it waits for."""
-LOOK_SECONDS = 0.1
-SIGN_SECONDS = 1.0
-"""How often to look for a sign of progress, which takes the region some work."""
+REPORT_AFTER_SECONDS = 5.0
+"""How long a wait stays silent before it prints its reason."""
+POLL_SECONDS = 0.1
+PROGRESS_POLL_SECONDS = 1.0
+"""How often to probe for progress. It is less frequent, because a probe costs the region some work."""
 
 
 class StillWaitingError(TimeoutError):
-    """What was waited for did not come; the message says what it was, and what may help."""
+    """A wait timed out. The message says what it was waiting for, and what may help."""
 
     def _render_traceback_(self) -> list[str]:
-        """What IPython shows: the sentence alone."""
+        """Make IPython show the message without a traceback."""
         return [f"\x1b[31mStill waiting\x1b[0m: {self}"]
 
 
-def left_after(
-    still: Callable[[], str], seconds: float, sign: Sign = lambda: None, said_after: float | None = None
+def poll_while_pending(
+    pending_reason: Callable[[], str],
+    seconds: float,
+    progress: ProgressProbe = lambda: None,
+    report_after: float | None = None,
 ) -> str:
-    """Wait while `still()` has a sentence about what hasn't come yet. Each new one is a sign of progress, too.
+    """Wait while `pending_reason()` returns a message. A new message also counts as progress.
 
-    Returns '' once it has none, or the last one if nothing has moved for `seconds`.
+    Return "" once it returns none, or the last message after `seconds` without progress.
     """
-    patience, seen, said = StallTimeout(seconds), None, ""
-    begun = looked = monotonic()
-    quiet = SAID_AFTER if said_after is None else said_after
-    while left := still():
-        if (now := monotonic()) > looked + SIGN_SECONDS:
-            seen, looked = sign(), now
-        if patience.expired((left, seen)):
+    timeout, last_progress, reported = StallTimeout(seconds), None, ""
+    started_at = probed_at = monotonic()
+    silent_seconds = REPORT_AFTER_SECONDS if report_after is None else report_after
+    while reason := pending_reason():
+        if (now := monotonic()) > probed_at + PROGRESS_POLL_SECONDS:
+            last_progress, probed_at = progress(), now
+        if timeout.expired((reason, last_progress)):
             break
-        if left != said and now >= begun + quiet:
-            said = left
-            to_stdout(f"Waiting: {left}")
-        sleep(LOOK_SECONDS)
-    return left
+        if reason != reported and now >= started_at + silent_seconds:
+            reported = reason
+            print_line(f"Waiting: {reason}")
+        sleep(POLL_SECONDS)
+    return reason
 
 
 def wait_while(
     still: Callable[[], str],
     seconds: float,
-    sign: Sign = lambda: None,
+    sign: ProgressProbe = lambda: None,
     then: str = "To wait longer, run this again.",
     said_after: float | None = None,
 ) -> None:
-    """As `left_after`, but raises StillWaitingError if it doesn't come."""
-    if left := left_after(still, seconds, sign, said_after):
-        raise StillWaitingError(f"{left} {then}")
+    """Like `poll_while_pending`, but raise StillWaitingError on a timeout."""
+    if reason := poll_while_pending(still, seconds, sign, said_after):
+        raise StillWaitingError(f"{reason} {then}")
 
 
-def insist(
+def query_with_retry(
     login: Callable[[], dict[str, Any]],
     query: str,
     values: tuple[Any, ...],
     seconds: float,
-    sign: Sign = lambda: None,
+    progress: ProgressProbe = lambda: None,
 ) -> list[tuple[Any, ...]] | None:
-    """The rows of a query; None where it has none. While nobody answers, or an old writer does, it tries again."""
-    import psycopg  # noqa: PLC0415 - `from aurora_lab import lab` must not wait for it
+    """Run a query, retrying while no server answers or the server is read-only, like a former writer.
 
-    found: list[tuple[Any, ...]] | None = None
-    failed: list[psycopg.Error] = []
+    Return the rows, or None if the statement returns none.
+    """
+    import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
 
-    def still() -> str:
-        nonlocal found
-        how = login()
+    rows: list[tuple[Any, ...]] | None = None
+    errors: list[psycopg.Error] = []
+
+    def try_query() -> str:
+        nonlocal rows
+        params = login()
         try:
-            with psycopg.connect(autocommit=True, **how) as session:
+            with psycopg.connect(autocommit=True, **params) as session:
                 cursor = session.execute(query.encode(), values)
-                found = cursor.fetchall() if cursor.description else None
+                rows = cursor.fetchall() if cursor.description else None
         except (psycopg.OperationalError, psycopg.errors.ReadOnlySqlTransaction) as error:
-            failed.append(error)
-            return f"Nobody is answering at {how['host']} yet."
+            errors.append(error)
+            return f"Nobody is answering at {params['host']} yet."
         return ""
 
-    if left_after(still, seconds, sign):
-        raise failed[-1]
-    return found
+    if poll_while_pending(try_query, seconds, progress):
+        raise errors[-1]
+    return rows
 
 
-def signs_of(rds: Any, cluster: str) -> Sign:
-    """What changes while something is done to a cluster: statuses, its writer, and what the event log says of it."""
-    own = [{"Name": "db-cluster-id", "Values": [cluster]}]
-    begun = datetime.now(UTC)
+def cluster_progress_probe(rds: Any, cluster: str) -> ProgressProbe:
+    """Return a probe whose value changes with the cluster's statuses, its writer and its events."""
+    filters = [{"Name": "db-cluster-id", "Values": [cluster]}]
+    started_at = datetime.now(UTC)
 
-    def look() -> Hashable:
-        clusters = rds.describe_db_clusters(Filters=own)["DBClusters"]
-        instances = rds.describe_db_instances(Filters=own)["DBInstances"]
-        told = rds.describe_events(SourceIdentifier=cluster, SourceType="db-cluster", StartTime=begun)
+    def probe() -> Hashable:
+        clusters = rds.describe_db_clusters(Filters=filters)["DBClusters"]
+        instances = rds.describe_db_instances(Filters=filters)["DBInstances"]
+        events = rds.describe_events(SourceIdentifier=cluster, SourceType="db-cluster", StartTime=started_at)
         return (
             *((item["Status"], str(item["DBClusterMembers"])) for item in clusters),
             *((item["DBInstanceIdentifier"], item["DBInstanceStatus"]) for item in instances),
-            frozenset(item["Message"] for item in told["Events"]),
+            frozenset(item["Message"] for item in events["Events"]),
         )
 
-    return look
+    return probe

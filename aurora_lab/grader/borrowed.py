@@ -16,8 +16,8 @@ import warnings
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 
-from aurora_lab.course.answers import Block, CodeCell
-from aurora_lab.course.resume import defining, names
+from aurora_lab.course.answers import CodeCell, ExerciseBlock
+from aurora_lab.course.resume import assigned_names, cell_definitions
 from aurora_lab.grader.copied import LONGEST
 
 IPYTHONS = re.compile(r"^([ \t]*(?:\w+ *= *)?)[!%](?:.*\\\n)*.*", re.MULTILINE)
@@ -27,18 +27,20 @@ UNREADABLE = (SyntaxError, ValueError, RecursionError, MemoryError)
 DEFINITIONS = (ast.Import, ast.ImportFrom, ast.FunctionDef, ast.ClassDef)
 
 
-def borrow(blocks: Iterable[Block], notebook: Sequence[str]) -> None:
+def borrow(blocks: Iterable[ExerciseBlock], notebook: Sequence[str]) -> None:
     """Put before each answer what it lacks. `notebook` has all code of the submission."""
     definitions = functools.cache(lambda: _definitions(notebook))
     known = set(dir(builtins))
     for block in blocks:
-        for cell in (*block.before, *block.answer, *block.after):
+        for cell in (*block.before_answer, *block.answer, *block.after_answer):
             known |= _names(cell.source)[0]
-        lacking = {name for cell in (*block.answer, *block.again) for name in _names(cell.source)[1]} - known
+        lacking = {
+            name for cell in (*block.answer, *block.retry_cells) for name in _names(cell.source)[1]
+        } - known
         if lacking and (found := list(_with_what_they_need(lacking, definitions(), known))):
             source = "\n".join(["# From other cells of this notebook:", *found])
-            block.before.append(CodeCell(source, "answer", block.exercise))
-        for cell in block.below:
+            block.before_answer.append(CodeCell(source, "answer", block.exercise))
+        for cell in block.below_check:
             known |= _names(cell.source)[0]
 
 
@@ -62,8 +64,8 @@ def _definitions(notebook: Iterable[str]) -> dict[str, str]:
     looking: set[str] = set()
     for source in notebook:
         with warnings.catch_warnings(action="ignore"), suppress(*UNREADABLE):
-            for statement in defining(source, _python, looking):
-                for name in names(statement):
+            for statement in cell_definitions(source, _python, looking):
+                for name in assigned_names(statement):
                     found.setdefault(name, ast.unparse(statement))
     return found
 
@@ -72,7 +74,7 @@ def _names(source: str) -> tuple[set[str], set[str]]:
     """The names that a cell gives a value to, and those that it reads. If it isn't Python, it may define any word."""
     with warnings.catch_warnings(action="ignore"), suppress(*UNREADABLE):
         nodes = list(ast.walk(ast.parse(_python(source))))
-        defined = {name for node in nodes if isinstance(node, DEFINITIONS) for name in names(node)}
+        defined = {name for node in nodes if isinstance(node, DEFINITIONS) for name in assigned_names(node)}
         defined |= {node.arg for node in nodes if isinstance(node, ast.arg)}
         used = [node for node in nodes if isinstance(node, ast.Name)]
         defined |= {node.id for node in used if not isinstance(node.ctx, ast.Load)}

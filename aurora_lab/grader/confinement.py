@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any, Protocol
 
 import aurora_lab
-from aurora_lab.course.surroundings import tools_folder
+from aurora_lab.course.kernel_connection import find_psql_folder
 from aurora_lab.grader import confine
 
 MEBIBYTE = 1 << 20
@@ -155,7 +155,7 @@ def visible_paths() -> list[Path]:
     for folder in (sys.base_prefix, sys.prefix, sysconfig.get_path("purelib")):
         found += [Path(folder), Path(folder).resolve()]
     found.append(package)
-    tools = tools_folder()
+    tools = find_psql_folder()
     if tools is not None:
         found.append(tools.resolve().parent)
     existing = [path for path in dict.fromkeys(found) if path.exists() or path.is_symlink()]

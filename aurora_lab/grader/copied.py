@@ -164,7 +164,7 @@ def _time(found: re.Match[str]) -> datetime | None:
 
 def _label(region: RegionView, name: str) -> str:
     """The label that the endpoints of an AWS Region share here; empty if there are none."""
-    there = region if name == "global" else region.there(name)
+    there = region if name == "global" else region.in_region(name)
     with suppress(RegionGoneError, SqlError):
         for found in LABEL.finditer(json.dumps(there.status())):
             if found[2] == there.info.region:

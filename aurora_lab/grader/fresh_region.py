@@ -10,9 +10,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import IO
 
-from aurora_lab.course.places import WORKSPACE
-from aurora_lab.course.surroundings import tools_folder
-from aurora_lab.course.views.live_map import VARIABLE
+from aurora_lab.course.kernel_connection import find_psql_folder
+from aurora_lab.course.places import WORKSPACE_ENV_VAR
+from aurora_lab.course.views.live_map import MAP_MODE_ENV_VAR
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.cleanup import destroy_temporary_region
 from aurora_lab.emulator.client.environment import activation_change
@@ -41,13 +41,17 @@ class FreshRegion:
         """This process's environment, changed for a kernel that works in this region."""
         outside = jupyter_environment(internal_environment(os.environ))
         # The learner's own home page must not show what was solved here.
-        outside.pop(WORKSPACE, None)
+        outside.pop(WORKSPACE_ENV_VAR, None)
         configure_shell_clients(self.home, self.info, outside)
         change = activation_change(
-            self.home, self.info, tools_folder(), outside, save_secrets=False, audience=Audience.NOTEBOOK
+            self.home, self.info, find_psql_folder(), outside, save_secrets=False, audience=Audience.NOTEBOOK
         )
         # A learner's own start-up files must not decide what a lesson does.
-        return {**change.apply(outside), "IPYTHONDIR": str(self.workspace / ".ipython"), VARIABLE: "still"}
+        return {
+            **change.apply(outside),
+            "IPYTHONDIR": str(self.workspace / ".ipython"),
+            MAP_MODE_ENV_VAR: "still",
+        }
 
 
 @contextmanager

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Protocol
 
-from aurora_lab.course.notebooks import LARGEST_BYTES
+from aurora_lab.course.notebooks import MAX_NOTEBOOK_BYTES
 from aurora_lab.emulator.client.cleanup import destroy_temporary_region
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.runtime import ownership
@@ -170,7 +170,7 @@ def _copy(notebook: Path, folder: Path) -> Path:
     copy = folder / re.sub(r"[^\w.-]", "_", notebook.name)
     try:
         with notebook.open("rb") as file, copy.open("wb") as target:
-            target.write(file.read(LARGEST_BYTES + 1))
+            target.write(file.read(MAX_NOTEBOOK_BYTES + 1))
     except OSError as error:
         raise GradeError(f"{notebook} cannot be read ({error.strerror}).") from error
     return copy

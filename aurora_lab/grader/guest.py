@@ -20,10 +20,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.course.checker import about, desk_file
+from aurora_lab.course.checker import describe_exercise, grading_info_path
 from aurora_lab.course.exercises import Lesson
-from aurora_lab.course.surroundings import tools_folder
-from aurora_lab.course.views.live_map import VARIABLE
+from aurora_lab.course.kernel_connection import find_psql_folder
+from aurora_lab.course.views.live_map import MAP_MODE_ENV_VAR
 from aurora_lab.emulator.client import launchers
 from aurora_lab.emulator.client.client import RegionError, endpoint_socket_addresses
 from aurora_lab.emulator.client.environment import activation_change
@@ -53,13 +53,13 @@ class Guest:
         self, region: FreshRegion, sandbox: Sandbox, lesson: Lesson, limits: Limits = LIMITS
     ) -> None:
         """Raises RuntimeUnavailableError if the lesson needs MySQL, and it can't be had or reached here."""
-        if lesson.mysql and sandbox.own_network and not is_port_free(region.info.address, MYSQL_PORT):
+        if lesson.needs_mysql and sandbox.own_network and not is_port_free(region.info.address, MYSQL_PORT):
             # Clusters would get any free port, and doors are opened before there is a cluster.
             raise RuntimeUnavailableError(
                 f"Lesson {lesson.id} needs port {MYSQL_PORT} of {region.info.address}, which another program has. "
                 "Stop that program while you grade."
             )
-        needed = launchers.MYSQL_PROGRAMS if lesson.mysql else ()
+        needed = launchers.MYSQL_PROGRAMS if lesson.needs_mysql else ()
         self._mysql = [ensure_mysql_binaries(default_version()).path(name) for name in needed]
         """MySQL's client programs, if the lesson needs them."""
         self.region = region
@@ -132,7 +132,7 @@ class Guest:
         if self.sandbox.user is not None:
             # The region answers no other user of this machine.
             self.region.home.guests_file.write_text(f"user {self.sandbox.user}\n")
-        desk = desk_file(self.home)
+        desk = grading_info_path(self.home)
         for folder in (self.share, self.home.folder, self.home.certificates, desk.parent, self.work):
             folder.mkdir(mode=0o700)
         # Process 1 exists in every namespace, so the region seems to run.
@@ -140,7 +140,7 @@ class Guest:
         shutil.copyfile(self.region.home.ca_file, self.home.ca_file)
         (self.home.folder / "aws-config").touch()
         secret = {"hints": 0, "right": "", "why": ""}
-        exercises = [about(item) | secret for item in self._lesson.exercises.values()]
+        exercises = [describe_exercise(item) | secret for item in self._lesson.exercises.values()]
         desk.write_text(json.dumps({"exercises": exercises}))
         for path in (self.share, *self.share.rglob("*")):
             self.sandbox.own(path)
@@ -163,14 +163,14 @@ class Guest:
         plain = {name: os.environ[name] for name in PASSED_ON if name in os.environ}
         plain |= {"PATH": SYSTEM_PATH, "HOME": str(self.work), "USER": "learner", "LOGNAME": "learner"}
         inside = activation_change(
-            self.home, self.region.info, tools_folder(), plain, audience=Audience.NOTEBOOK
+            self.home, self.region.info, find_psql_folder(), plain, audience=Audience.NOTEBOOK
         ).apply(plain)
         inside["PATH"] = f"{programs}{os.pathsep}{inside['PATH']}"
         return {
             **inside,
             "IPYTHONDIR": str(self.share / "ipython"),
             "PYTHONDONTWRITEBYTECODE": "1",
-            VARIABLE: "still",
+            MAP_MODE_ENV_VAR: "still",
         }
 
 

@@ -10,9 +10,9 @@ from typing import Any, Protocol, cast
 
 import pytest
 
-from aurora_lab.course.answers import Block, CodeCell
-from aurora_lab.course.checker import CHECK_BROKE, REGION_GONE, Verdict
+from aurora_lab.course.answers import CodeCell, ExerciseBlock
 from aurora_lab.course.exercises import Exercise, Wrong
+from aurora_lab.course.verdicts import CHECK_CRASHED, REGION_GONE, Verdict
 from aurora_lab.grader.kernel import one_line
 from aurora_lab.grader.keys import REPORT
 from aurora_lab.grader.lessons import extras_of
@@ -58,10 +58,10 @@ class Notebook(Protocol):
     in_doubt: bool
     given_failed: bool
 
-    def start_solved(self, block: Block) -> bool:
+    def start_solved(self, block: ExerciseBlock) -> bool:
         """Go on in a new region, in the state before this block of the solved lesson. Returns whether that worked."""
 
-    def begin(self, block: Block) -> list[str]:
+    def begin(self, block: ExerciseBlock) -> list[str]:
         """Run the cells before a block's answer, once. Raises StoppedError."""
 
     def run_cells(self, cells: Iterable[CodeCell]) -> list[str]:
@@ -154,7 +154,7 @@ class ExerciseItem(_Item):
     def __init__(
         self,
         *,
-        block: Block,
+        block: ExerciseBlock,
         exercise: Exercise,
         filled_in: bool,
         answered: bool,
@@ -212,8 +212,8 @@ class ExerciseItem(_Item):
         """Why a failed verdict is no grade; empty if it is one."""
         if not may_earn:
             # After an unsolved exercise, a check may miss what it takes for granted. Nothing could be earned anyway.
-            return verdict.seen if verdict.name == CHECK_BROKE and not self.notebook.unsolved else ""
-        return verdict.seen if verdict.name in (CHECK_BROKE, REGION_GONE) else self.notebook.grader_error()
+            return verdict.seen if verdict.name == CHECK_CRASHED and not self.notebook.unsolved else ""
+        return verdict.seen if verdict.name in (CHECK_CRASHED, REGION_GONE) else self.notebook.grader_error()
 
     def _try(self) -> tuple[Verdict, list[str]]:
         """The verdict on the answer in the region as it is, and what went wrong in its cells."""
@@ -222,12 +222,12 @@ class ExerciseItem(_Item):
         failures: list[str] = []
         try:
             failures += notebook.begin(block)
-            failures += notebook.run_cells([*block.answer, *block.after])
+            failures += notebook.run_cells([*block.answer, *block.after_answer])
             verdict = notebook.verdict(self.exercise, wait=self.answered)
             if verdict.passed:
                 failures += self._go_on()
-            elif block.again:
-                failures += notebook.run_cells([*block.again, *block.after])
+            elif block.retry_cells:
+                failures += notebook.run_cells([*block.retry_cells, *block.after_answer])
                 verdict = notebook.verdict(self.exercise, wait=True)
         except StoppedError as error:
             verdict = _stopped(self.exercise, error)
@@ -238,7 +238,7 @@ class ExerciseItem(_Item):
     def _go_on(self) -> list[str]:
         """Run the cells below a check that has passed: later answers may need them, but this one has its point."""
         try:
-            return self.notebook.run_cells(self.block.below)
+            return self.notebook.run_cells(self.block.below_check)
         except StoppedError as error:
             return [str(error)]
 
@@ -252,7 +252,9 @@ def _following(verdict: Verdict, unsolved: str) -> Verdict:
 class WrongItem(_Item):
     """A known wrong answer, or the answer as it was handed out, tried in the place of the solution."""
 
-    def __init__(self, *, block: Block, exercise: Exercise, mistake: str, wrong: Wrong, **named: Any) -> None:
+    def __init__(
+        self, *, block: ExerciseBlock, exercise: Exercise, mistake: str, wrong: Wrong, **named: Any
+    ) -> None:
         super().__init__(**named)
         self.block = block
         self.exercise = exercise
@@ -267,7 +269,7 @@ class WrongItem(_Item):
         try:
             failures += notebook.begin(self.block)
             failures += notebook.run_cells([CodeCell(wrong.source, "wrong answer", self.exercise.id)])
-            failures += notebook.run_cells(self.block.after)
+            failures += notebook.run_cells(self.block.after_answer)
             verdict = notebook.verdict(self.exercise)
             back += notebook.run_cells([CodeCell(wrong.undo, "undo", self.exercise.id)] if wrong.undo else [])
         except StoppedError as error:
@@ -278,7 +280,7 @@ class WrongItem(_Item):
             verdict = Verdict(
                 self.exercise.id, False, WRONG_PASSED, verdict.seen, f"It fails: {self.mistake}."
             )
-        broken = verdict.name in (WRONG_PASSED, CHECK_BROKE, REGION_GONE)
+        broken = verdict.name in (WRONG_PASSED, CHECK_CRASHED, REGION_GONE)
         if broken or back or self.mistake not in (UNTOUCHED, verdict.name):
             raise ExerciseFailedError(verdict, [*failures, *back])
 
@@ -286,7 +288,7 @@ class WrongItem(_Item):
 class RestItem(_Item):
     """The cells after the last check: they run, and no verdict depends on them."""
 
-    def __init__(self, *, block: Block, **named: Any) -> None:
+    def __init__(self, *, block: ExerciseBlock, **named: Any) -> None:
         super().__init__(**named)
         self.block = block
 

@@ -19,10 +19,10 @@ def load_more() -> None:
     from aurora_lab.course import region_view  # noqa: PLC0415
 
     aws_server.load()
-    aws_server.make(region_view.session())
+    aws_server.make(region_view.botocore_session())
     # So `boto3.client` finds what botocore has read by now. This session has no other settings yet.
     learners = botocore.session.Session()
-    learners.register_component("data_loader", region_view.session().get_component("data_loader"))
+    learners.register_component("data_loader", region_view.botocore_session().get_component("data_loader"))
     boto3.setup_default_session(botocore_session=learners)
 
 

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from functools import cache
 from pathlib import Path
 
-from aurora_lab.course.places import CourseError, Entry, find_places, read_catalog
+from aurora_lab.course.places import CatalogEntry, CourseError, find_places, read_catalog
 
 NUMBERED = re.compile(r"(?<![a-z])(?:lesson|lektion)[ _-]*(\d\d?)(?!\d)")
 """A bare number doesn't count: `05.ipynb` and `05_ann.ipynb` may be the fifth learner's."""
@@ -16,7 +16,7 @@ NUMBERED = re.compile(r"(?<![a-z])(?:lesson|lektion)[ _-]*(\d\d?)(?!\d)")
 def extras_of(lesson: str) -> frozenset[str]:
     """The ids of a lesson's optional exercises."""
     entry = _catalog().get(lesson)
-    return entry.extras if entry else frozenset()
+    return entry.optional_exercises if entry else frozenset()
 
 
 def breakdown(lesson: str, earned: Mapping[str, float], worth: Mapping[str, int]) -> str:
@@ -44,13 +44,13 @@ def name_mismatch(path: str, lesson: str) -> str:
     return ""
 
 
-def _is_in(entry: Entry, name: str) -> bool:
+def _is_in(entry: CatalogEntry, name: str) -> bool:
     """Whether a name has the lesson's number and the first word of its own name, as `05_hands` or `05 hands`."""
     number, word, *_ = entry.path.stem.split("_")
     return bool(re.search(rf"(?<!\d){number}[\W_]+{word}(?![a-z])", name))
 
 
-def _catalog() -> Mapping[str, Entry]:
+def _catalog() -> Mapping[str, CatalogEntry]:
     try:
         return _read(find_places().lessons)
     except CourseError:
@@ -58,5 +58,5 @@ def _catalog() -> Mapping[str, Entry]:
 
 
 @cache
-def _read(lessons: Path) -> Mapping[str, Entry]:
+def _read(lessons: Path) -> Mapping[str, CatalogEntry]:
     return {entry.number: entry for entry in read_catalog(lessons)}

@@ -21,12 +21,12 @@ from nbval.kernel import CURRENT_ENV_KERNEL_NAME  # type: ignore[import-untyped]
 from nbval.plugin import IPyNbCell, IPyNbFile, NbCellError, find_comment_markers, find_metadata_tags  # type: ignore[import-untyped]
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.answers import lesson_of, night_of
+from aurora_lab.course.cell_matching import detect_lesson, read_shift_seed
 from aurora_lab.course.exercises import Lesson, load_lesson
-from aurora_lab.course.lab import RAISE_VARIABLE, CheckFailedError
+from aurora_lab.course.lab import CHECK_MODE_ENV_VAR, CheckFailedError
+from aurora_lab.course.lesson_record import LessonRecord
 from aurora_lab.course.notebooks import NotebookError
 from aurora_lab.course.places import CourseError, find_places
-from aurora_lab.course.progress import LessonRecord
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
@@ -48,7 +48,7 @@ class LessonFile(IPyNbFile):  # type: ignore[misc]
             self.nb = notebooks.read(self.path)
         except NotebookError as error:
             raise self.CollectError(str(error)) from error
-        if night_of(self.nb) is not None:
+        if read_shift_seed(self.nb) is not None:
             raise self.CollectError(
                 f"A night on call needs its incidents, which nbval can't cause. Use: aurora-lab grade {self.path}"
             )
@@ -81,9 +81,9 @@ class LessonFile(IPyNbFile):  # type: ignore[misc]
         except RegionError as error:
             pytest.fail(f"The lesson's temporary region didn't start. {error}", pytrace=False)
         # nbval's kernel inherits this process's environment.
-        with use_environment({**region.environment(), RAISE_VARIABLE: "raise"}):
+        with use_environment({**region.environment(), CHECK_MODE_ENV_VAR: "raise"}):
             super().setup()
-        self._home, self.waiter = region.home, Waiter(RegionView.of(region.home))
+        self._home, self.waiter = region.home, Waiter(RegionView.from_home(region.home))
         self._prepare_region()
 
     def teardown(self) -> None:
@@ -102,9 +102,9 @@ class LessonFile(IPyNbFile):  # type: ignore[misc]
         """Run the cell that makes what the lesson starts from, if it has one."""
         self._lesson: Lesson | None = None
         with suppress(CourseError):  # the check's own cell says what is wrong
-            self._lesson = load_lesson(find_places().check_file(lesson_of(self.nb, self.path.name)))
-        if self._lesson and self._lesson.begin:
-            cell = notebooks.code(self._lesson.begin, "begin")
+            self._lesson = load_lesson(find_places().checks_path(detect_lesson(self.nb, self.path.name)))
+        if self._lesson and self._lesson.setup_cell:
+            cell = notebooks.new_code_cell(self._lesson.setup_cell, "begin")
             IPyNbCell.from_parent(
                 self, name="begin", cell_num=-1, cell=cell, options=defaultdict(bool)
             ).runtest()

@@ -21,14 +21,19 @@ from aurora_lab.grader.notebook import GradedNotebook
 import pytest
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.answers import Block, CodeCell, night_of, restore
-from aurora_lab.course.checker import Verdict
+from aurora_lab.course.answers import CodeCell, ExerciseBlock, merge_answers
+from aurora_lab.course.cell_matching import read_shift_seed
 from aurora_lab.course.exercises import Evidence, Exercise, Lesson, Passed
-from aurora_lab.course.shift import duty
-from aurora_lab.course.shift.duty import Planned, plan
-from aurora_lab.course.shift.notebook import hand_in, login_of, named
-from aurora_lab.course.shift.record import NUMBER
-from aurora_lab.course.shift.shop import DATABASE, LATELY_SECONDS, Shop, new_cluster
+from aurora_lab.course.shift import collateral_damage
+from aurora_lab.course.shift.planning import PlannedIncident, plan_shift
+from aurora_lab.course.shift.record import SHIFT_LESSON_NUMBER
+from aurora_lab.course.shift.shop import DATABASE, SALES_WINDOW_SECONDS, Shop, recreate_cluster
+from aurora_lab.course.shift.submission import (
+    build_submission_notebook,
+    find_diagnosis_comment,
+    format_login_kwargs,
+)
+from aurora_lab.course.verdicts import Verdict
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
 from aurora_lab.grader.items import NO_ANSWER, NOT_ANSWERED, ExerciseItem
@@ -46,8 +51,8 @@ log = logging.getLogger(__name__)
 class Call:
     """An incident that has begun."""
 
-    planned: Planned
-    before: duty.Before
+    planned: PlannedIncident
+    before: collateral_damage.Baseline
     rang: float
 
 
@@ -56,15 +61,25 @@ class GradedNight(GradedNotebook):
 
     def _items(self) -> Iterator[pytest.Item]:
         self.nb = notebooks.read(self.path)
-        self.seed = seed = night_of(self.nb) or 0
-        self.planned = {f"{NUMBER}.{place}": each for place, each in enumerate(plan(seed), 1)}
+        self.seed = seed = read_shift_seed(self.nb) or 0
+        self.planned = {
+            f"{SHIFT_LESSON_NUMBER}.{place}": each for place, each in enumerate(plan_shift(seed), 1)
+        }
         self.lesson = Lesson(
-            NUMBER, {name: _exercise(name, each) for name, each in self.planned.items()}, "", CELL_SECONDS
+            SHIFT_LESSON_NUMBER,
+            {name: _exercise(name, each) for name, each in self.planned.items()},
+            "",
+            CELL_SECONDS,
         )
-        self.blocks = restore(self.nb, hand_in(seed))
+        self.blocks = merge_answers(self.nb, build_submission_notebook(seed))
         for block in self.blocks:
             # Each new pizzeria has another login, and each call is answered once.
-            block.before, block.answer, block.below, block.again = [], block.own, [], []
+            block.before_answer, block.answer, block.below_check, block.retry_cells = (
+                [],
+                block.learner_cells,
+                [],
+                [],
+            )
             exercise = self.lesson[block.exercise]
             yield ExerciseItem.from_parent(
                 self,
@@ -79,7 +94,7 @@ class GradedNight(GradedNotebook):
                 return
 
     def _number(self) -> str:
-        return NUMBER
+        return SHIFT_LESSON_NUMBER
 
     def _enter(self) -> None:
         """Start a new region. The pizzeria opens when there's something to judge."""
@@ -90,17 +105,17 @@ class GradedNight(GradedNotebook):
 
     def _open_shop(self) -> None:
         self._place.enter_context(use_environment(self.region.environment()))
-        cluster = new_cluster(self.region.home)
+        cluster = recreate_cluster(self.region.home)
         os.environ.update(PGPASSWORD=cluster.login.password, PGDATABASE=DATABASE)
         self.shop = Shop(cluster, self.seed)
         self._place.callback(self.shop.close)
         self.shop.open()
         self._place.callback(self._hang_up)
-        tools = hand_in(self.seed, login_of(cluster)).cells[1]
+        tools = build_submission_notebook(self.seed, format_login_kwargs(cluster)).cells[1]
         self._given = [CodeCell(tools.source, "given", "")]
         self._is_open = True
 
-    def begin(self, block: Block) -> list[str]:
+    def begin(self, block: ExerciseBlock) -> list[str]:
         """Let the phone ring, if there's an answer."""
         self._hang_up()
         if not _is_answered(block):
@@ -114,8 +129,8 @@ class GradedNight(GradedNotebook):
             self._settle()
         failures = super().begin(block)
         planned = self.planned[block.exercise]
-        self._incident.enter_context(planned.incident.begins(self.shop, planned.program))
-        before = duty.look(self.shop)
+        self._incident.enter_context(planned.incident.inject(self.shop, planned.program))
+        before = collateral_damage.capture_baseline(self.shop)
         self._wait(sells=False, seconds=FELT_SECONDS)
         self._call = Call(planned, before, time.monotonic())
         return failures
@@ -128,9 +143,9 @@ class GradedNight(GradedNotebook):
         """Begin with a shop in which all is well. Raises TimeoutError, RegionError, and botocore's errors."""
         if not self._is_open:
             self._open_shop()
-        if closed := self.shop.closed():
+        if closed := self.shop.outage_reason():
             raise RegionError(closed)
-        self.shop.settle()
+        self.shop.restore_cluster()
         if not self._wait(sells=True, seconds=MEND_SECONDS):
             raise TimeoutError("not everybody sells")
 
@@ -139,20 +154,20 @@ class GradedNight(GradedNotebook):
         call = self._call
         if call is None:
             return Verdict(exercise.id, False, NO_ANSWER, NOT_ANSWERED)
-        if closed := self.shop.closed():
+        if closed := self.shop.outage_reason():
             return Verdict(
                 exercise.id, False, "closed", f"Nobody can sell: {closed}.", "Everybody sells again."
             )
         fixed = self._wait(sells=True, seconds=MEND_SECONDS)
-        seconds = max(0.0, time.monotonic() - call.rang - 2 * LATELY_SECONDS)
-        left = self.shop.instances()
-        self.shop.settle()
-        harmed = duty.since(call.before, self.shop, call.planned.program, left)
+        seconds = max(0.0, time.monotonic() - call.rang - 2 * SALES_WINDOW_SECONDS)
+        left = self.shop.instance_classes()
+        self.shop.restore_cluster()
+        harmed = collateral_damage.find_collateral_damage(call.before, self.shop, call.planned.program, left)
         self._hang_up()
         block = next(each for each in self.blocks if each.exercise == exercise.id)
-        said = next(filter(None, (named(cell.source) for cell in block.answer)), None)
+        said = next(filter(None, (find_diagnosis_comment(cell.source) for cell in block.answer)), None)
         incident, program = call.planned.incident, call.planned.program
-        truth = f"Here, {incident.truth.format(program)} (lesson {incident.lesson})."
+        truth = f"Here, {incident.root_cause.format(program)} (lesson {incident.lesson})."
         if not fixed:
             seen = f"After {MEND_SECONDS:g} seconds, not everybody sells."
             return Verdict(exercise.id, False, "not-fixed", seen, "Everybody sells again.", truth)
@@ -174,8 +189,8 @@ class GradedNight(GradedNotebook):
         since: float | None = None
         while not patience.expired():
             now = time.monotonic()
-            since = since or now if self.shop.sells() == sells else None
-            if since and (not sells or now > since + LATELY_SECONDS):
+            since = since or now if self.shop.is_selling() == sells else None
+            if since and (not sells or now > since + SALES_WINDOW_SECONDS):
                 return True
             time.sleep(LOOK_SECONDS)
         return False
@@ -188,8 +203,8 @@ class GradedNight(GradedNotebook):
             incident.close()
 
 
-def _exercise(id: str, planned: Planned) -> Exercise:
-    return Exercise(id, planned.incident.call, 1, _unused, (), {})
+def _exercise(id: str, planned: PlannedIncident) -> Exercise:
+    return Exercise(id, planned.incident.phone_call, 1, _unused, (), {})
 
 
 def _unused(_region: object, _evidence: Evidence) -> Passed:
@@ -197,10 +212,10 @@ def _unused(_region: object, _evidence: Evidence) -> Passed:
     raise NotImplementedError
 
 
-def _is_answered(block: Block) -> bool:
+def _is_answered(block: ExerciseBlock) -> bool:
     """Whether there's a cause or a cure."""
     sources = [cell.source for cell in block.answer]
     code = any(
         line.strip() and not line.strip().startswith("#") for text in sources for line in text.split("\n")
     )
-    return code or any(map(named, sources))
+    return code or any(map(find_diagnosis_comment, sources))

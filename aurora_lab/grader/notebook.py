@@ -17,24 +17,17 @@ import pytest
 from nbval.plugin import IPyNbCell, IPyNbFile, NbCellError  # type: ignore[import-untyped]
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.answers import (
-    SOLVED,
-    Block,
-    CodeCell,
-    Told,
-    handing_over,
-    lesson_of,
-    restore,
-    solved_blocks,
-    text,
-)
-from aurora_lab.course.checker import NOT_AVAILABLE, REGION_GONE, TOO_SLOW, Verdict, judge
-from aurora_lab.course.exercises import BrokenChecksError, Exercise, Lesson, Wrong, load_lesson
+from aurora_lab.course.answer_transcript import AnswerTranscript, format_outputs
+from aurora_lab.course.answers import CodeCell, ExerciseBlock, merge_answers
+from aurora_lab.course.cell_matching import detect_lesson
+from aurora_lab.course.exercises import CheckLoadError, Exercise, Lesson, Wrong, load_lesson
+from aurora_lab.course.lesson_source import LEARNER_ROLES
 from aurora_lab.course.notebooks import NotebookError
-from aurora_lab.course.own_words import key_in, own_words, write_own
-from aurora_lab.course.places import CourseError, Places, find_places
+from aurora_lab.course.own_words import build_word_substitution, parse_submission_key, write_lesson_variant
+from aurora_lab.course.places import CourseError, CoursePaths, find_places
 from aurora_lab.course.region_view import RegionGoneError, RegionView, SqlError
-from aurora_lab.course.source import LEARNERS
+from aurora_lab.course.solution_fallback import SOLUTION_ROLE, build_handover_cell, load_solution_blocks
+from aurora_lab.course.verdicts import NOT_AVAILABLE, REGION_GONE, TOO_SLOW, Verdict, run_check
 from aurora_lab.emulator.runtime.environment import isolated_environment
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
 from aurora_lab.grader.borrowed import borrow
@@ -64,7 +57,7 @@ KERNEL_DIED, TOO_LOUD, NOT_BEGUN = "kernel-died", "too-loud", "not-begun"
 
 def load_more() -> None:
     """Read what the first notebook would read. The fork server calls this, for children that each grade some."""
-    notebooks.loads(notebooks.dumps(notebooks.new()))
+    notebooks.loads(notebooks.dumps(notebooks.new_notebook()))
     importlib.import_module("aurora_lab.grader.container_sandbox")
     # Plugins that pytest always has.
     for name in ("unittest", "skipping", "junitxml", "threadexception", "warnings"):
@@ -80,7 +73,7 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
     """Why it cannot be run."""
     change: Callable[[str], str] = staticmethod(str)
     """Puts a learner's own words into the lesson's texts."""
-    solved: Callable[[], list[Block]]
+    solved: Callable[[], list[ExerciseBlock]]
     """The solved lesson. Raises CourseError if there is none."""
     _usual_seconds = 0.0
     """The limit for a cell, unless its exercise asks for more."""
@@ -102,24 +95,24 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
         try:
             self.nb = notebooks.read(self.path)
         except NotebookError as error:
-            self.trouble, self.nb = str(error), notebooks.new()
+            self.trouble, self.nb = str(error), notebooks.new_notebook()
         number = self._number()
         try:
             places = self._places(number)
-            self.lesson = load_lesson(places.check_file(number))
-            handed_out = notebooks.read(places.lesson(number))
+            self.lesson = load_lesson(places.checks_path(number))
+            handed_out = notebooks.read(places.notebook_path(number))
         except CourseError as error:
             unknown = (
                 f"{self.path.name} does not say of which lesson it is. Name it as it was handed out, or name "
                 "the lesson with --lesson (in pytest: --grade-lesson)."
             )
-            self.trouble = self.trouble or (str(error) if isinstance(error, BrokenChecksError) else unknown)
+            self.trouble = self.trouble or (str(error) if isinstance(error, CheckLoadError) else unknown)
             yield UnreadableItem.from_parent(self, name=self.path.stem, exercise=None)
             return
-        self.solved = lambda: solved_blocks(find_places(), number, handed_out, self.change)
-        self.bare = {block.exercise: block.answer for block in restore(handed_out, handed_out)}
+        self.solved = lambda: load_solution_blocks(find_places(), number, handed_out, self.change)
+        self.bare = {block.exercise: block.answer for block in merge_answers(handed_out, handed_out)}
         try:
-            self.blocks = restore(self.nb, handed_out)
+            self.blocks = merge_answers(self.nb, handed_out)
             borrow(self.blocks, [cell.source for cell in self.nb.cells if cell.cell_type == "code"])
         except (AttributeError, KeyError, TypeError, ValueError) as error:
             self.trouble = (
@@ -132,26 +125,26 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
             return
         yield from self._exercises()
 
-    def _places(self, lesson: str) -> Places:
+    def _places(self, lesson: str) -> CoursePaths:
         """The course; if the file's name has the key of a learner's own words, the lesson with these words."""
         places = find_places()
-        if (key := key_in(self.path)) is None:
+        if (key := parse_submission_key(self.path)) is None:
             return places
-        self.change = own_words(places.checks, lesson, key)
-        own = Places(self.path.parent / "own")
-        write_own(places, lesson, key, own)
+        self.change = build_word_substitution(places.checks, lesson, key)
+        own = CoursePaths(self.path.parent / "own")
+        write_lesson_variant(places, lesson, key, own)
         return own
 
     def _number(self) -> str:
         """The lesson's number, from the grader, the notebook's cells or its name."""
-        return str(self.config.option.grade_lesson or lesson_of(self.nb, self.path.name) or "unknown")
+        return str(self.config.option.grade_lesson or detect_lesson(self.nb, self.path.name) or "unknown")
 
     def _exercises(self) -> Iterator[pytest.Item]:
         last = self.config.option.grade_until
         filled_in = {
-            notebooks.mark(cell).get("exercise")
+            notebooks.cell_mark(cell).get("exercise")
             for cell in self.nb.cells
-            if notebooks.mark(cell).get("role") == "answer" and notebooks.is_filled_in(cell)
+            if notebooks.cell_mark(cell).get("role") == "answer" and notebooks.has_checkpoint_answer(cell)
         }
         for block in self.blocks:
             if not block.exercise:
@@ -171,7 +164,7 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
             if exercise.id == last:
                 return
 
-    def _proofs(self, block: Block, exercise: Exercise) -> Iterator[pytest.Item]:
+    def _proofs(self, block: ExerciseBlock, exercise: Exercise) -> Iterator[pytest.Item]:
         """The answers that must fail, before the solution is run: the one handed out, and each wrong answer."""
         bare = Wrong("\n".join(cell.source for cell in self.bare[exercise.id]), "Nothing is answered yet.")
         tries = {UNTOUCHED: bare, **({} if self.config.option.no_wrong_answers else exercise.wrong)}
@@ -182,7 +175,7 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
             )
 
     def setup(self) -> None:
-        self.told: defaultdict[str, Told] = defaultdict(Told)
+        self.told: defaultdict[str, AnswerTranscript] = defaultdict(AnswerTranscript)
         self._open, self._place = ExitStack(), ExitStack()
         if self.trouble:
             return
@@ -211,7 +204,7 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
             stack.callback(self.guest.close)
             stack.callback(self._end_kernel)
             self._place = stack.pop_all()
-        self.view = RegionView.of(self.region.home)
+        self.view = RegionView.from_home(self.region.home)
         self.begun: set[str] = set()
         self._copied = CopiedValues()
         self._given: list[CodeCell] = []
@@ -225,7 +218,7 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
         self._place.close()
         self._open.close()
 
-    def begin(self, block: Block) -> list[str]:
+    def begin(self, block: ExerciseBlock) -> list[str]:
         """Start a kernel if there is none, and run the cells before a block's answer, once. Raises StoppedError."""
         self.given_failed = False
         if self.kernel is None or not self.kernel.is_alive():
@@ -237,12 +230,12 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
         if block.exercise in self.begun:
             return []
         self.begun.add(block.exercise)
-        failures = self.run_cells(block.before)
+        failures = self.run_cells(block.before_answer)
         self._given += _given(block)
         self.given_failed = any(failure.startswith("the given cell") for failure in failures)
         return failures
 
-    def start_solved(self, block: Block) -> bool:
+    def start_solved(self, block: ExerciseBlock) -> bool:
         """Go on in a new region, in the state before this block of the solved lesson. Returns whether that worked."""
         if self.config.option.grade_without_solutions or self._solved_starts.expired():
             return False
@@ -261,14 +254,14 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
         try:
             self._take_over()
             for each in solved[:count]:
-                self.run_cells([*each.before, *each.answer, *each.after])
+                self.run_cells([*each.before_answer, *each.answer, *each.after_answer])
             last = self.verdict(self.lesson[solved[count - 1].exercise], wait=True)
             if not (good := last.passed):
                 self.in_doubt |= self._is_first_try
                 self._setup_failed(f"The course's own solution of {last.exercise} has failed: {last.seen}")
             # The learner's definitions may hang, but they replace no name that a given cell needs.
             self._pristine = False
-            self.run_cells([handing_over(self.lesson, solved, count, self.blocks)])
+            self.run_cells([build_handover_cell(self.lesson, solved, count, self.blocks)])
             self._pristine = True
         except StoppedError:
             good = False
@@ -291,8 +284,8 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
             sentence = f"No kernel could be started. {error}"
             self._setup_failed(sentence)
             raise StoppedError(KERNEL_DIED, sentence) from error
-        if self.lesson.begin and not self.begun:
-            failures = self.run_cells([CodeCell(self.lesson.begin, "given", "")])
+        if self.lesson.setup_cell and not self.begun:
+            failures = self.run_cells([CodeCell(self.lesson.setup_cell, "given", "")])
             if failures:
                 self.in_doubt = True
                 raise StoppedError(NOT_BEGUN, f"What the lesson starts from could not be made: {failures[0]}")
@@ -316,7 +309,7 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
                 self._follows_answer = False
             self._follows_answer |= cell.role == "answer"
             is_choice = cell.role == "prediction" and bool(PREDICTION.fullmatch(cell.source))
-            self._pristine &= is_choice or cell.role in ("given", "check", "real-aws", SOLVED)
+            self._pristine &= is_choice or cell.role in ("given", "check", "real-aws", SOLUTION_ROLE)
             try:
                 failure = self._run_to_end(cell)
             except StoppedError as error:
@@ -378,9 +371,9 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
         if kernel is None or not kernel.is_alive():
             raise KernelDiedError(kernel.confined.ended_by() if kernel else "")
         source = cell.source
-        if cell.role in LEARNERS:
+        if cell.role in LEARNER_ROLES:
             source = self._copied.translate(source, self.view, self.lesson[cell.exercise].copied)
-        made = notebooks.code(source, "cell")
+        made = notebooks.new_code_cell(source, "cell")
         runner = IPyNbCell.from_parent(self, name=cell.role, cell_num=0, cell=made, options=defaultdict(bool))
         runner.output_timeout = IDLE_SECONDS
         self.timed_out = False
@@ -397,10 +390,10 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
             what = one_line(f"{type(error).__name__}: {error}")
             raise KernelDiedError(f"It sent messages that cannot be understood ({what}).") from error
         finally:
-            if cell.role in LEARNERS:
+            if cell.role in LEARNER_ROLES:
                 self.told[cell.exercise].add(cell.source, runner.test_outputs or ())
             else:
-                self._copied.add(cell.printed, text(runner.test_outputs or ()))
+                self._copied.add(cell.stored_output, format_outputs(runner.test_outputs or ()))
 
     def verdict(self, exercise: Exercise, *, wait: bool = False) -> Verdict:
         """What the check says of the region, and of the evidence that the notebook left.
@@ -408,7 +401,7 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
         With `wait`, it may pass until the operations in progress have ended.
         """
         evidence = self.guest.evidence(exercise.id)
-        found = self._waiter.judge(exercise, evidence) if wait else judge(exercise, self.view, evidence)
+        found = self._waiter.judge(exercise, evidence) if wait else run_check(exercise, self.view, evidence)
         unfinished = found.name == NOT_AVAILABLE or (wait and self._waiter.timed_out)
         self.in_doubt |= found.name == REGION_GONE or (self._is_first_try and unfinished)
         return found
@@ -421,5 +414,5 @@ class GradedNotebook(IPyNbFile):  # type: ignore[misc]
         report["results"].append({"notebook": str(self.path), "lesson": self._number(), **line, **told})
 
 
-def _given(block: Block) -> list[CodeCell]:
-    return [cell for cell in (*block.before, *block.after) if cell.role == "given"]
+def _given(block: ExerciseBlock) -> list[CodeCell]:
+    return [cell for cell in (*block.before_answer, *block.after_answer) if cell.role == "given"]

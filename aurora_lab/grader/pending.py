@@ -12,9 +12,9 @@ from dataclasses import replace
 from time import sleep
 from typing import Any
 
-from aurora_lab.course.checker import Verdict, judge
 from aurora_lab.course.exercises import Evidence, Exercise, Mistake, Passed, Pending
 from aurora_lab.course.region_view import RegionGoneError, RegionView, SqlError
+from aurora_lab.course.verdicts import Verdict, run_check
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 STALL_SECONDS = 20.0
@@ -78,7 +78,7 @@ class Waiter:
                 is_pending = isinstance(mistake, Pending)
                 raise
 
-        return judge(replace(exercise, check=check), self._view, evidence), is_pending
+        return run_check(replace(exercise, check=check), self._view, evidence), is_pending
 
     def _timeouts(self) -> tuple[StallTimeout, StallTimeout]:
         return StallTimeout(STALL_SECONDS * self._factor), StallTimeout(TOTAL_SECONDS * self._factor)
@@ -89,7 +89,7 @@ class Waiter:
             home = self._view.status()
             found.update(_in_progress(home))
             for name in set(home["regions"]) - {home["region"]}:
-                found.update(_in_progress(self._view.there(name).status()))
+                found.update(_in_progress(self._view.in_region(name).status()))
         return frozenset(found) - self._stalled
 
 

@@ -55,11 +55,11 @@ def pytest_configure(config: pytest.Config) -> None:
 def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> pytest.Collector | None:
     if parent.config.option.grade and file_path.suffix == ".ipynb":
         # The plugin is known to every pytest of this environment: it must cost nothing where it is not used.
-        from aurora_lab.course.answers import is_night  # noqa: PLC0415
+        from aurora_lab.course.cell_matching import is_shift_notebook  # noqa: PLC0415
         from aurora_lab.grader.notebook import GradedNotebook  # noqa: PLC0415
 
         kind = GradedNotebook
-        if is_night(file_path):
+        if is_shift_notebook(file_path):
             from aurora_lab.grader.night import GradedNight  # noqa: PLC0415
 
             kind = GradedNight
@@ -122,9 +122,9 @@ def _uses_nbval(config: pytest.Config) -> bool:
 
 
 def _is_lesson(path: Path) -> bool:
-    from aurora_lab.course.kernel_guard import is_lesson  # noqa: PLC0415
+    from aurora_lab.course.kernel_guard import is_lesson_notebook  # noqa: PLC0415
 
-    return path.suffix == ".ipynb" and is_lesson(path)
+    return path.suffix == ".ipynb" and is_lesson_notebook(path)
 
 
 @pytest.hookimpl(trylast=True)

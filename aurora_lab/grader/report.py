@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 from xml.etree import ElementTree
 
-from aurora_lab.course.checker import CHECK_BROKE, REGION_GONE, TOO_SLOW
+from aurora_lab.course.verdicts import CHECK_CRASHED, REGION_GONE, TOO_SLOW
 from aurora_lab.grader.grade import Result
 from aurora_lab.grader.lessons import breakdown, extras_of, name_mismatch
 
@@ -192,7 +192,7 @@ def _upgraded(stored: dict[str, Any]) -> dict[str, Any]:
     fields = {"in_doubt": stored["name"] == TOO_SLOW, **stored, "cells": tuple(stored["cells"])}
     fields.pop("extra", None)  # the lesson says that
     if "error" not in stored:  # they also stored a crashed check as 0 points
-        fields["error"] = stored["seen"] if stored["name"] == CHECK_BROKE else ""
+        fields["error"] = stored["seen"] if stored["name"] == CHECK_CRASHED else ""
         fields["in_doubt"] |= stored["name"] in ENVIRONMENT_DEPENDENT
     return fields
 

@@ -1,1 +1,1 @@
-"""Pure rules and arithmetic, without I/O or a clock."""
+"""Pure models of Aurora's rules and prices, which need no servers and no clock."""

@@ -1,25 +1,24 @@
-"""How Aurora counts the I/O that it bills (FACTS 8.30–8.33).
+"""Counts I/Os the way Aurora bills them (FACTS 8.30–8.33).
 
-    read    one page that had to be fetched, because it wasn't in the instance's memory: 8 KB in PostgreSQL
-    write   log made durable, in units of 4 KB: a small record alone counts as one; records that are written
-            together share units; a longer record counts as several
+    read    one page that wasn't in the instance's memory and had to be fetched: 8 KB in PostgreSQL
+    write   durable WAL, in units of 4 KB: a small record written alone is one unit, records written
+            together share units, and a long record takes several
 
-Aurora never writes pages, so it never bills that. The lab's log contains some whole pages after each checkpoint,
-which Aurora's doesn't: a load that changes many pages once counts somewhat more here.
+Aurora never writes pages, so it never bills for that. Unlike Aurora's WAL, the lab's contains full-page images after
+each checkpoint, so a workload that changes many pages once counts somewhat more here.
 """
 
 from __future__ import annotations
 
-LOG_UNIT_BYTES = 4096
-"""The bytes of log that count as one write I/O (FACTS 8.31)."""
+WRITE_IO_BYTES = 4096
+"""The amount of WAL that counts as one write I/O (FACTS 8.31)."""
 
 
-def write_units(writes: int, log_bytes: int) -> int:
-    """Billed write I/Os for `writes` writes of log with `log_bytes` in total.
+def billed_write_ios(writes: int, wal_bytes: int) -> int:
+    """Return the billed I/Os for `writes` WAL writes of `wal_bytes` in total. Raise ValueError if either is negative.
 
-    Exact if every write is within a unit, or all are long; otherwise it is the minimum. Raises ValueError for
-    negative figures.
+    The result is exact if every write fits in one unit, or if all are long. Otherwise it is a lower bound.
     """
-    if writes < 0 or log_bytes < 0:
+    if writes < 0 or wal_bytes < 0:
         raise ValueError("writes and bytes cannot be negative")
-    return max(writes if log_bytes else 0, -(-log_bytes // LOG_UNIT_BYTES))
+    return max(writes if wal_bytes else 0, -(-wal_bytes // WRITE_IO_BYTES))

@@ -1,14 +1,14 @@
-"""A CloudWatch alarm's state, by its metric's newest points: M of the last N must be beyond the threshold.
+"""Evaluates a CloudWatch alarm: M of the last N data points must breach the threshold.
 
-CloudWatch reads some more periods than N, because points may be missing. It treats them as follows
+CloudWatch reads a few more than N periods, because points may be missing. It treats missing points as follows
 (CloudWatch user guide, "alarms and missing data"):
 
-    N points or more exist         the newest N of them count, however missing ones are treated
-    fewer, `breaching`             missing ones count as beyond the threshold, as many as are needed for N
-    fewer, `notBreaching`          missing ones count as within it
+    N points or more exist         the newest N count, whatever the treatment of missing data
+    fewer, `breaching`             missing points count as breaching, as many as are needed to reach N
+    fewer, `notBreaching`          missing points count as not breaching
     fewer, `ignore`                the existing points decide if they can; otherwise the alarm keeps its state
-    fewer, `missing`               the same, but without any points the alarm has insufficient data; if all
-                                   are beyond the threshold, it goes off once the oldest is M periods old
+    fewer, `missing`               the same, but without any points the state is INSUFFICIENT_DATA; if all
+                                   points breach, the alarm fires once the oldest is M periods old
 """
 
 from __future__ import annotations
@@ -17,39 +17,44 @@ import operator
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
-from aurora_lab.models.target_tracking import SPARE_POINTS, AlarmState
+from aurora_lab.models.target_tracking import EXTRA_EVALUATION_POINTS, AlarmState
 
-BEYOND: Final[Mapping[str, Callable[[float, float], bool]]] = {
+COMPARISON_OPERATORS: Final[Mapping[str, Callable[[float, float], bool]]] = {
     "GreaterThanOrEqualToThreshold": operator.ge,
     "GreaterThanThreshold": operator.gt,
     "LessThanThreshold": operator.lt,
     "LessThanOrEqualToThreshold": operator.le,
 }
-"""How a point compares with the threshold, by `ComparisonOperator`."""
-TREATMENTS: Final = ("breaching", "notBreaching", "ignore", "missing")
-"""API `PutMetricAlarm.TreatMissingData`."""
+"""For each `ComparisonOperator`, a function of (value, threshold) that is true for a breach."""
+MISSING_DATA_TREATMENTS: Final = ("breaching", "notBreaching", "ignore", "missing")
+"""The values of `TreatMissingData` in PutMetricAlarm."""
 
 
 def evaluation_range(periods: int) -> int:
-    """How many periods CloudWatch reads to find N points."""
-    return periods + SPARE_POINTS
+    """Return the number of periods that CloudWatch reads to find `periods` data points."""
+    return periods + EXTRA_EVALUATION_POINTS
 
 
-def judge(
-    beyond: Sequence[bool | None], needed: int, periods: int, missing: str, before: AlarmState
+def evaluate_alarm(
+    breaches: Sequence[bool | None],
+    datapoints_to_alarm: int,
+    periods: int,
+    treat_missing: str,
+    previous: AlarmState,
 ) -> AlarmState:
-    """The state, from whether each point is beyond the threshold, newest last; None where there is none.
+    """Return the alarm's new state. It fires if `datapoints_to_alarm` of the last `periods` points breach.
 
-    `needed` of `periods` make it ring. `missing` is one of TREATMENTS.
+    `breaches` says for each point whether it breaches, newest last, with None for a missing point. `treat_missing` is
+    one of MISSING_DATA_TREATMENTS.
     """
-    there = [point for point in beyond if point is not None][-periods:]
-    lacking = periods - len(there)
-    breaching = sum(there) + (lacking if missing == "breaching" else 0)
-    if breaching >= needed:
+    present = [point for point in breaches if point is not None][-periods:]
+    missing_count = periods - len(present)
+    breaching = sum(present) + (missing_count if treat_missing == "breaching" else 0)
+    if breaching >= datapoints_to_alarm:
         return AlarmState.ALARM
-    if not lacking or missing in ("breaching", "notBreaching") or not all(there):
+    if not missing_count or treat_missing in ("breaching", "notBreaching") or not all(present):
         return AlarmState.OK
-    if missing == "ignore":
-        return before
-    oldest = next((len(beyond) - number for number, point in enumerate(beyond) if point), 0)
-    return AlarmState.ALARM if oldest >= needed else AlarmState.INSUFFICIENT_DATA
+    if treat_missing == "ignore":
+        return previous
+    oldest_age = next((len(breaches) - index for index, point in enumerate(breaches) if point), 0)
+    return AlarmState.ALARM if oldest_age >= datapoints_to_alarm else AlarmState.INSUFFICIENT_DATA

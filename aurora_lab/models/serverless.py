@@ -1,21 +1,21 @@
-"""Serverless v2: an instance's capacity from one second to the next, and the sum that is billed. Pure.
+"""Serverless v2: how an instance's capacity changes each second, and the ACU-seconds that are billed.
 
-This is the only description of the rule. The lab's choices, where the documentation is silent, are marked
+This is the only description of the scaling rule. Where AWS's documentation is silent, the lab's choice is marked
 (lab).
 
-    one ACU            2 GiB of memory and the CPU that goes with it (FACTS 5.1): a quarter of a vCPU, as in
-                       the memory-optimized classes, which have 8 GiB for each (lab)
-    need               enough for a CPU usage of 70 % (lab), for the memory in use, and for the memory that
-                       Aurora assumes for each connection (FACTS 1.25); in steps of 0.5 (FACTS 5.1). If the
-                       CPU is limited and used up, the need is unknown: twice the present capacity (lab)
-    bounds             the cluster's range (FACTS 5.1, 5.3), never less than 0.5 while the instance runs
-    up                 each second, at once to the need, but by no more than an increment that grows with the
-                       capacity (FACTS 5.6): half of the present capacity, at least 0.5 (lab). On platform
-                       versions 3 and 4 at least 16 ACUs in a second (FACTS 5.5)
-    down               gradually (FACTS 5.6): after each 5 seconds with a lower need, by a sixteenth of the
-                       present capacity, at least 0.5 (lab)
-    tiers 0 and 1      have at least the writer's capacity (FACTS 5.8); a provisioned one's memory in ACUs
-    tiers 2 to 15      follow only their own load (FACTS 5.8)
+    one ACU            2 GiB of memory and the corresponding CPU (FACTS 5.1): a quarter of a vCPU, as in
+                       the memory-optimized classes, which have 8 GiB per vCPU (lab)
+    demand             enough for a CPU utilization of 70 % (lab), for the memory in use, and for the memory
+                       that Aurora assumes per connection (FACTS 1.25), in steps of 0.5 (FACTS 5.1). If the
+                       CPU is throttled, the demand is unknown and counts as twice the current capacity (lab)
+    bounds             the cluster's range (FACTS 5.1, 5.3), and at least 0.5 while the instance runs
+    scaling up         each second, straight to the demand, but limited to an increment that grows with the
+                       capacity (FACTS 5.6): half of the current capacity, at least 0.5 (lab). On platform
+                       versions 3 and 4, the increment is at least 16 ACUs (FACTS 5.5)
+    scaling down       gradually (FACTS 5.6): after every 5 seconds of lower demand, by a sixteenth of the
+                       current capacity, at least 0.5 (lab)
+    tiers 0 and 1      at least the writer's capacity (FACTS 5.8), or a provisioned writer's memory in ACUs
+    tiers 2 to 15      scale only with their own load (FACTS 5.8)
 """
 
 from __future__ import annotations
@@ -24,20 +24,22 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-STEP = 0.5
-SMALLEST = 0.5
-"""ACUs of an instance that runs; only a paused one has 0 (FACTS 5.16)."""
+from aurora_lab.moved import old_names
+
+ACU_STEP = 0.5
+MIN_ACUS = 0.5
+"""The minimum for a running instance. Only a paused one has 0 (FACTS 5.16)."""
 BYTES_PER_ACU = 2 << 30
 VCPUS_PER_ACU = 0.25
-CONNECTION_BYTES = 9_531_392
-"""The divisor of `max_connections` (FACTS 1.25)."""
-TARGET_SHARE = 0.7
-AT_ONCE = 16.0
-AT_ONCE_FROM_PLATFORM = 3
-CALM_SECONDS = 5
-FOLLOWING_TIERS = (0, 1)
+BYTES_PER_CONNECTION = 9_531_392
+"""The divisor in the formula for `max_connections` (FACTS 1.25)."""
+TARGET_CPU_UTILIZATION = 0.7
+FAST_SCALE_UP_ACUS = 16.0
+FAST_SCALE_UP_MIN_PLATFORM = 3
+SCALE_DOWN_DELAY_SECONDS = 5
+TIERS_SCALED_WITH_WRITER = (0, 1)
 RESUME_SECONDS, DEEP_RESUME_SECONDS = 15.0, 30.0
-DEEP_AFTER_SECONDS = 24 * 3600.0
+DEEP_SLEEP_AFTER_SECONDS = 24 * 3600.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,17 +47,16 @@ class Load:
     """The resources that an instance's server uses."""
 
     vcpus: float = 0.0
-    """CPU, in vCPUs that are busy all the time."""
-    memory: int = 0
-    """In bytes."""
+    """CPU usage, as the number of fully busy vCPUs."""
+    memory_bytes: int = 0
     connections: int = 0
-    throttled: bool = False
-    """Whether the server uses all the CPU of its capacity, and is limited to it."""
+    is_throttled: bool = False
+    """Whether the server has reached the CPU limit of its capacity."""
 
 
 @dataclass(frozen=True, slots=True)
-class Bounds:
-    """The limits of a capacity at a moment."""
+class CapacityBounds:
+    """The current limits of an instance's capacity, in ACUs."""
 
     floor: float
     ceiling: float
@@ -63,87 +64,91 @@ class Bounds:
     """The cluster's platform version."""
 
 
+@old_names(calm="low_demand_seconds")
 @dataclass(frozen=True, slots=True)
-class State:
-    """The capacity of an instance at a moment."""
+class CapacityState:
+    """An instance's current capacity."""
 
     acus: float
-    calm: int = 0
-    """For how many seconds the need has been lower, since the capacity last shrank."""
+    low_demand_seconds: int = 0
+    """How long demand has been below the capacity, since the last scale-down."""
 
 
-def bounds(minimum: float, maximum: float, following: float | None = None, platform: int = 4) -> Bounds:
-    """The limits for a cluster's range. `following`: the writer's capacity, for a reader of tier 0 or 1.
+def capacity_bounds(
+    minimum: float, maximum: float, writer_acus: float | None = None, platform: int = 4
+) -> CapacityBounds:
+    """Return the bounds for a cluster's capacity range. Pass `writer_acus` for a reader in tier 0 or 1.
 
-    Raises ValueError for a range that Aurora refuses.
+    Raise ValueError for a range that Aurora rejects.
     """
     if not 0 <= minimum <= maximum or maximum < 1:
         raise ValueError(f"there is no range from {minimum:g} to {maximum:g} ACUs")
-    floor = max(minimum, SMALLEST, following or 0.0)
-    return Bounds(min(_up(floor), maximum), maximum, platform)
+    floor = max(minimum, MIN_ACUS, writer_acus or 0.0)
+    return CapacityBounds(min(_ceil_to_step(floor), maximum), maximum, platform)
 
 
-def needed(load: Load, acus: float) -> float:
-    """The ACUs that a load needs on an instance that has `acus`, in steps of 0.5, without bounds."""
-    cpu = 2 * acus if load.throttled else load.vcpus / VCPUS_PER_ACU / TARGET_SHARE
-    memory = max(load.memory, load.connections * CONNECTION_BYTES) / BYTES_PER_ACU
-    return _up(max(cpu, memory))
+def required_acus(load: Load, acus: float) -> float:
+    """Return the demand of a load on an instance whose capacity is `acus`, in steps of 0.5 and without bounds."""
+    cpu = 2 * acus if load.is_throttled else load.vcpus / VCPUS_PER_ACU / TARGET_CPU_UTILIZATION
+    memory = max(load.memory_bytes, load.connections * BYTES_PER_CONNECTION) / BYTES_PER_ACU
+    return _ceil_to_step(max(cpu, memory))
 
 
-def increment(acus: float, platform: int) -> float:
-    """How many ACUs a capacity may grow within a second."""
-    grown = max(STEP, _down(acus / 2))
-    return max(AT_ONCE, grown) if platform >= AT_ONCE_FROM_PLATFORM else grown
+def max_scale_up_acus(acus: float, platform: int) -> float:
+    """Return how many ACUs the capacity may grow by in one second."""
+    increment = max(ACU_STEP, _floor_to_step(acus / 2))
+    return max(FAST_SCALE_UP_ACUS, increment) if platform >= FAST_SCALE_UP_MIN_PLATFORM else increment
 
 
-def next_second(state: State, need: float, allowed: Bounds) -> State:
-    """The instance's state a second later."""
-    wanted = min(max(need, allowed.floor), allowed.ceiling)
-    if state.acus > allowed.ceiling:
-        return State(allowed.ceiling)
-    if wanted > state.acus:
-        return State(min(wanted, state.acus + increment(state.acus, allowed.platform)))
-    if wanted == state.acus:
-        return State(state.acus)
-    if state.calm + 1 < CALM_SECONDS:
-        return State(state.acus, state.calm + 1)
-    return State(max(wanted, state.acus - max(STEP, _down(state.acus / 16))))
+def scale_one_second(state: CapacityState, demand: float, limits: CapacityBounds) -> CapacityState:
+    """Return the instance's state one second later."""
+    target = min(max(demand, limits.floor), limits.ceiling)
+    if state.acus > limits.ceiling:
+        return CapacityState(limits.ceiling)
+    if target > state.acus:
+        return CapacityState(min(target, state.acus + max_scale_up_acus(state.acus, limits.platform)))
+    if target == state.acus:
+        return CapacityState(state.acus)
+    if state.low_demand_seconds + 1 < SCALE_DOWN_DELAY_SECONDS:
+        return CapacityState(state.acus, state.low_demand_seconds + 1)
+    return CapacityState(max(target, state.acus - max(ACU_STEP, _floor_to_step(state.acus / 16))))
 
 
-def run(state: State, need: float, allowed: Bounds, seconds: int) -> tuple[State, list[tuple[int, float]]]:
-    """The state after `seconds` of the same need, and each change: after how many seconds, to how many
-    ACUs."""
+def simulate_scaling(
+    state: CapacityState, demand: float, limits: CapacityBounds, seconds: int
+) -> tuple[CapacityState, list[tuple[int, float]]]:
+    """Return the state after `seconds` of constant demand, and each change as (elapsed seconds, new ACUs)."""
     changes: list[tuple[int, float]] = []
     for second in range(1, seconds + 1):
-        later = next_second(state, need, allowed)
-        if later == state:
+        next_state = scale_one_second(state, demand, limits)
+        if next_state == state:
             break
-        if later.acus != state.acus:
-            changes.append((second, later.acus))
-        state = later
+        if next_state.acus != state.acus:
+            changes.append((second, next_state.acus))
+        state = next_state
     return state, changes
 
 
 def resume_seconds(paused_for: float) -> float:
-    """How long an instance takes to resume after a pause of so many seconds (FACTS 5.15)."""
-    return DEEP_RESUME_SECONDS if paused_for > DEEP_AFTER_SECONDS else RESUME_SECONDS
+    """Return how long an instance takes to resume after being paused for `paused_for` seconds (FACTS 5.15)."""
+    return DEEP_RESUME_SECONDS if paused_for > DEEP_SLEEP_AFTER_SECONDS else RESUME_SECONDS
 
 
 @dataclass(frozen=True, slots=True)
-class Point:
+class CapacityPoint:
     """An instance's capacity from `at` until the next point."""
 
     at: float
     """Seconds since the epoch."""
     acus: float
     scale: float = 1.0
-    """How many seconds of the lab clock passed in one real second."""
+    """The lab clock's speed, in lab seconds per real second."""
 
 
-def acu_seconds(points: Sequence[Point], until: float, since: float = 0.0) -> float:
-    """ACUs times seconds of the lab clock from `since` to `until`, which are billed per second (FACTS 5.21).
+def acu_seconds(points: Sequence[CapacityPoint], until: float, since: float = 0.0) -> float:
+    """Return the ACU-seconds on the lab clock from `since` to `until`. Aurora bills per second (FACTS 5.21).
 
-    `points` are in order of time; before the first, the capacity was 0.
+    `points` must be in chronological order. The capacity before the first is 0.
     """
     total = 0.0
     ends = [*(point.at for point in points[1:]), until]
@@ -153,10 +158,10 @@ def acu_seconds(points: Sequence[Point], until: float, since: float = 0.0) -> fl
     return total
 
 
-def _up(acus: float) -> float:
-    # Rounded first, so that a rounding error doesn't add a step.
-    return math.ceil(round(acus / STEP, 6)) * STEP
+def _ceil_to_step(acus: float) -> float:
+    # Round first, so that a floating-point error doesn't add a step.
+    return math.ceil(round(acus / ACU_STEP, 6)) * ACU_STEP
 
 
-def _down(acus: float) -> float:
-    return math.floor(round(acus / STEP, 6)) * STEP
+def _floor_to_step(acus: float) -> float:
+    return math.floor(round(acus / ACU_STEP, 6)) * ACU_STEP

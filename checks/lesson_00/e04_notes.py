@@ -75,8 +75,8 @@ def check_notes(region: RegionView, _evidence: Evidence) -> Passed:
     cluster = cluster_of(region, CLUSTER)
     the_instance(region)
     try:
-        rows = region.ask(cluster["Endpoint"], "select note::text from notes", LOGIN)
-        ((kind,),) = region.ask(cluster["Endpoint"], _TYPE, LOGIN)
+        rows = region.query(cluster["Endpoint"], "select note::text from notes", LOGIN)
+        ((kind,),) = region.query(cluster["Endpoint"], _TYPE, LOGIN)
     except SqlError as error:
         if "password authentication failed" in str(error):  # a refused connection has no SQLSTATE
             raise Mistake(
@@ -92,7 +92,7 @@ def check_notes(region: RegionView, _evidence: Evidence) -> Passed:
             ) from error
         if error.sqlstate != "42P01":
             raise
-        tables = [name for (name,) in region.ask(cluster["Endpoint"], _TABLES, LOGIN)]
+        tables = [name for (name,) in region.query(cluster["Endpoint"], _TABLES, LOGIN)]
         raise Mistake(
             "no-table",
             f"The database {LOGIN.database} has no table `notes`. Its tables: {names(tables)}.",

@@ -83,7 +83,7 @@ def check_script_of_mysql(region: RegionView, _evidence: Evidence) -> Passed:
             "A column that PostgreSQL numbers automatically.",
         )
     try:
-        rows = region.ask(cluster_of(region, CLUSTER)["Endpoint"], "select name from customers", LOGIN)
+        rows = region.query(cluster_of(region, CLUSTER)["Endpoint"], "select name from customers", LOGIN)
     except SqlError as error:
         raise Mistake(
             "not-readable", f"A new connection as {LOGIN.user} was refused: {error}.", "It can read."

@@ -99,7 +99,7 @@ def check_make(region: RegionView, evidence: Evidence) -> Passed:
     if found["DBInstanceClass"] != SIZE:
         raise Mistake("other-class", f"It has the class {found['DBInstanceClass']}.", f"The class {SIZE}.")
     try:
-        region.ask(found["Endpoint"]["Address"], "select 1", LOGIN)
+        region.query(found["Endpoint"]["Address"], "select 1", LOGIN)
     except SqlError as error:
         raise Mistake(
             "no-database",

@@ -72,7 +72,9 @@ rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="tickets")
 def check_rename(region: RegionView, _evidence: Evidence) -> Passed:
     """The cluster has its new name, and ticket 100 came by its new endpoint."""
     cluster = region.cluster(RENAMED)
-    if cluster is None and (other := region.new_name(CLUSTER) or region.new_name(RENAMED)):
+    if cluster is None and (
+        other := region.find_renamed_cluster(CLUSTER) or region.find_renamed_cluster(RENAMED)
+    ):
         raise Mistake(
             "renamed",
             f"The cluster is called `{other}` now.",

@@ -1,6 +1,6 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.models.quorum import AURORA
+from aurora_lab.models.quorum import AURORA_QUORUM
 
 from ..looks import available, cluster_of, names
 from .looks import AZ_OUT, CLUSTER, moment_at, moments, psql, stored
@@ -84,5 +84,5 @@ def check_az(region: RegionView, _evidence: Evidence) -> Passed:
             "back-already", f"The AZ {ZONE} is back.", "It's still out: the next exercise needs it that way."
         )
     return Passed(
-        f"Measurement 1 was stored without {names(OUT)}: {AURORA.copies - len(down)} nodes have it."
+        f"Measurement 1 was stored without {names(OUT)}: {AURORA_QUORUM.copies - len(down)} nodes have it."
     )

@@ -1,6 +1,6 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.models.quorum import AURORA
+from aurora_lab.models.quorum import AURORA_QUORUM
 
 from ..looks import available, cluster_of, names
 from .looks import AZ_OUT, CLUSTER, Moment, moment_at, moments, psql, stored
@@ -77,7 +77,7 @@ def check_one_more(region: RegionView, _evidence: Evidence) -> Passed:
     """Measurement 2 was sent to three nodes, waited while both endpoints answered, and went on with a fourth."""
     cluster = available(cluster_of(region, CLUSTER))
     found, sent = moments(region), stored(region, 2)
-    if not AURORA.can_write(AURORA.copies - len(found[-1].down)):
+    if not AURORA_QUORUM.can_write(AURORA_QUORUM.copies - len(found[-1].down)):
         # What is stored of an earlier try says nothing of the one that waits.
         raise Mistake(
             "still-waits",
@@ -91,8 +91,8 @@ def check_one_more(region: RegionView, _evidence: Evidence) -> Passed:
             "Measurement 2, sent while only three storage nodes are up.",
             "With the AZ out, kill `a2`, then run `second = Commit(2)`. If you did, what does `second.look()` say?",
         )
-    there = AURORA.copies - len(moment_at(found, sent).down)
-    if AURORA.can_write(there):
+    there = AURORA_QUORUM.copies - len(moment_at(found, sent).down)
+    if AURORA_QUORUM.can_write(there):
         raise Mistake(
             "four-were-left",
             f"When measurement 2 was sent, {there} storage nodes were up.",

@@ -1,6 +1,6 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.models import quorum
+from aurora_lab.models import lsn
 
 from ..looks import available, cluster_of, names, number
 from .looks import CLUSTER, SLOW, down_now, results, rows
@@ -66,7 +66,11 @@ def check_pgcl(region: RegionView, evidence: Evidence) -> Passed:
     """The function applied to four sets of SCLs, one of them that of the nodes as they are."""
     available(cluster_of(region, CLUSTER))
     mine, others = number(evidence, "mine"), results(evidence, "others")
-    off = [(scls, got) for scls, got in zip(SETS, others, strict=False) if got != quorum.pgcl(scls)]
+    off = [
+        (scls, got)
+        for scls, got in zip(SETS, others, strict=False)
+        if got != lsn.protection_group_complete_lsn(scls)
+    ]
     seen = "For {}, the function returns {:g}.".format(*off[0]) if off else f"`others` is {others}."
     rules = {
         "the-lowest": min,
@@ -77,7 +81,7 @@ def check_pgcl(region: RegionView, evidence: Evidence) -> Passed:
     for name, rule in rules.items():
         if others == [rule(scls) for scls in SETS]:
             raise Mistake(name, seen, "The highest position that four have reached.")
-    if others != [quorum.pgcl(scls) for scls in SETS]:
+    if others != [lsn.protection_group_complete_lsn(scls) for scls in SETS]:
         raise Mistake(
             "other-rule",
             seen,
@@ -92,7 +96,7 @@ def check_pgcl(region: RegionView, evidence: Evidence) -> Passed:
             "Your function is right. Run `mend()`, then the cell that pauses them, then yours, then the check.",
         )
     nodes = dict(rows(region, "select storage_node, (scl - '0/0')::bigint from aurora_lab_storage_nodes()"))
-    right = quorum.pgcl(nodes.values())
+    right = lsn.protection_group_complete_lsn(nodes.values())
     # Of a node that has hung for a minute, the region knows only what its files show, to eight bytes.
     if abs(mine - right) > 16:
         raise Mistake(

@@ -1,6 +1,6 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.models import quorum
+from aurora_lab.models import lsn
 
 from .looks import results
 
@@ -94,7 +94,7 @@ def check_rules(_region: RegionView, evidence: Evidence) -> Passed:
     }.items():
         if vcls == [rule(*case) for case in CASES]:
             raise Mistake(name, seen, expected)
-    right = [quorum.vcl(*case) for case in CASES]  # type: ignore[arg-type]
+    right = [lsn.volume_complete_lsn(*case) for case in CASES]  # type: ignore[arg-type]
     if vcls != right:
         raise Mistake(
             "other-vcl",
@@ -107,7 +107,7 @@ def check_rules(_region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake("above-the-vcl", seen, expected)
     if vdls == [max((cpl for cpl in cpls if cpl < complete), default=0) for cpls, complete in CUTS]:
         raise Mistake("strictly-below", seen, expected)
-    if vdls != [quorum.vdl(cpls, complete) for cpls, complete in CUTS]:
+    if vdls != [lsn.volume_durable_lsn(cpls, complete) for cpls, complete in CUTS]:
         raise Mistake(
             "other-vdl", seen, expected, "The highest consistency point up to the VCL, or 0 if there is none."
         )

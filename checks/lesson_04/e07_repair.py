@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.availability import Placement, Rates, lost_within, mean_time_to_loss
-from aurora_lab.models.quorum import AURORA
+from aurora_lab.models.quorum import AURORA_QUORUM
 
 from ..looks import IN_SECONDS, available, cluster_of, number
 from .looks import CLUSTER, told
@@ -136,4 +136,4 @@ def check_repair(region: RegionView, evidence: Evidence) -> Passed:
 def _risk(gigabytes: float) -> float:
     """The chance that a group without one AZ loses its read quorum in 6 hours; 10 GB in 10 s (FACTS 2.3)."""
     rates = Rates(copy_mttf=8766, copy_mttr=gigabytes / 3600, az_mttf=1e15, az_mttr=1)
-    return lost_within(6, mean_time_to_loss(AURORA.read, Placement((2, 2)), rates))
+    return lost_within(6, mean_time_to_loss(AURORA_QUORUM.read, Placement((2, 2)), rates))

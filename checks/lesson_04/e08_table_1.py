@@ -1,6 +1,6 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.models.quorum import AURORA
+from aurora_lab.models.quorum import AURORA_QUORUM
 from aurora_lab.models.write_path import PAPER_IOS, PAPER_SECONDS, PAPER_TRANSACTIONS, Comparison, LogOnly
 
 from ..looks import number
@@ -67,7 +67,7 @@ def check_table_1(_region: RegionView, evidence: Evidence) -> Passed:
         expected = "The ratio, from the figures in the table."
         if value and abs(1 / value - right) <= 0.02 * right:
             raise Mistake("upside-down", f"`{name}` is {value:.3g}.", expected)
-        if name == "at_a_node" and abs(value - paper.at_the_database / AURORA.copies) < 0.1:
+        if name == "at_a_node" and abs(value - paper.at_the_database / AURORA_QUORUM.copies) < 0.1:
             raise Mistake("divided", f"`{name}` is {value:.3g}.", expected)
         raise Mistake(
             "other-ratio", f"`{name}` is {value:.4g}.", expected, f"{FIGURES[name]} Keep one decimal."

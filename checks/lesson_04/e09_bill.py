@@ -1,6 +1,6 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView, SqlError
-from aurora_lab.models.quorum import AURORA
+from aurora_lab.models.quorum import AURORA_QUORUM
 
 from ..looks import cluster_of, number, writer_of
 from .looks import CLUSTER, DATABASE
@@ -59,7 +59,7 @@ def _price(dollars: str) -> str:
 def check_bill(region: RegionView, evidence: Evidence) -> Passed:
     """What was loaded is what the metric has grown by; and one copy is what is paid."""
     dollars = number(evidence, "dollars")
-    for name, times in {"six-times": AURORA.copies, "three-times": 3}.items():
+    for name, times in {"six-times": AURORA_QUORUM.copies, "three-times": 3}.items():
         if abs(dollars - times * DOLLARS) <= 0.005:
             raise Mistake(name, f"`dollars` is {dollars:g}.", "What 100 GB costs per month.")
     if abs(dollars - DOLLARS) > 0.005:

@@ -7,7 +7,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, need
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from aurora_lab.emulator.runtime.timeouts import wait_until
-from aurora_lab.models.quorum import AURORA
+from aurora_lab.models.quorum import AURORA_QUORUM
 
 from ..looks import cluster_of, holds, numbers, rows_of, writer_of
 
@@ -68,7 +68,7 @@ def down_now(region: RegionView) -> frozenset[str]:
 
 def stored(region: RegionView, number: int) -> datetime | None:
     """When this measurement was sent, or None where it is not stored: as one sees it who is not waiting for it."""
-    if AURORA.can_write(AURORA.copies - len(down_now(region))):
+    if AURORA_QUORUM.can_write(AURORA_QUORUM.copies - len(down_now(region))):
         wait_until(lambda: not rows(region, ON_ITS_WAY, DATABASE), CATCH_UP_SECONDS, 0.1)
     found = rows(region, "select extract(epoch from at)::float8 from measurements where number = %s", number)
     return datetime.fromtimestamp(float(found[0][0])).astimezone() if found else None

@@ -23,7 +23,7 @@ def writers_of(region: RegionView, instance: str, title: str) -> list[str]:
 
 def ask(region: RegionView, host: str, query: str) -> str:
     try:
-        return str(region.ask(host, query, LOGIN)[0][0])
+        return str(region.query(host, query, LOGIN)[0][0])
     except SqlError as error:
         if error.sqlstate in ("28P01", "28000"):
             raise Mistake(

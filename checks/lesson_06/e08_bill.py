@@ -2,7 +2,7 @@ import re
 
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.models.billing import Curve
+from aurora_lab.models.curves import Curve
 from aurora_lab.models.price_book import price_book
 
 from ..looks import alone, amounts, meant, names

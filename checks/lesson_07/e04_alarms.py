@@ -2,7 +2,7 @@ import math
 
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.models.target_tracking import HIGH_POINTS, LOW_POINTS, LOW_SHARE
+from aurora_lab.models.target_tracking import HIGH_ALARM_POINTS, LOW_ALARM_POINTS, LOW_THRESHOLD_RATIO
 
 from ..looks import number, numbers
 from .looks import CONNECTIONS, the_tracking
@@ -53,7 +53,7 @@ CPU_TARGET = 70.0
 def check_alarms(region: RegionView, evidence: Evidence) -> Passed:
     """Threshold and minutes of both alarms, and the low threshold of another target."""
     target = the_tracking(region, CONNECTIONS)["TargetValue"]
-    wanted = {"high": (target, HIGH_POINTS), "low": (target * LOW_SHARE, LOW_POINTS)}
+    wanted = {"high": (target, HIGH_ALARM_POINTS), "low": (target * LOW_THRESHOLD_RATIO, LOW_ALARM_POINTS)}
     told = {name: _pair(evidence, name) for name in wanted}
     seen = "; ".join(f"`{name}` is {pair[0]:g}, {pair[1]:g}" for name, pair in told.items()) + "."
     if _close(told["high"], wanted["low"]) and _close(told["low"], wanted["high"]):
@@ -76,7 +76,7 @@ def check_alarms(region: RegionView, evidence: Evidence) -> Passed:
             "The alarm looks at `EvaluationPeriods` periods of `Period` seconds each.",
         )
     share = number(evidence, "low_of_70")
-    if not math.isclose(share, CPU_TARGET * LOW_SHARE, rel_tol=1e-3):
+    if not math.isclose(share, CPU_TARGET * LOW_THRESHOLD_RATIO, rel_tol=1e-3):
         raise Mistake(
             "other-share",
             f"`low_of_70` is {share:g}.",

@@ -1,6 +1,6 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.models.billing import MINIMUM_HOURS
+from aurora_lab.models.usage import MIN_BILLED_HOURS
 
 from ..looks import IN_MINUTES, cluster_of, number, writer_of
 from .looks import CLUSTER, RIGHT, near, stands_for
@@ -51,7 +51,7 @@ _REMOVE = 'remove("parcels-3")\n'
 def check_short(region: RegionView, evidence: Evidence) -> Passed:
     """Instances of the larger class were there, are gone, and the bill was read."""
     writer_of(cluster_of(region, CLUSTER))
-    metered = region.metered(CLUSTER)
+    metered = region.metered_usage(CLUSTER)
     spans = [
         span
         for instance in (metered.usage.instances if metered else ())
@@ -60,7 +60,7 @@ def check_short(region: RegionView, evidence: Evidence) -> Passed:
     ]
     if not spans:
         raise Mistake(
-            "never-there" if evidence.get("minutes") == 60 * MINIMUM_HOURS else "not-begun",
+            "never-there" if evidence.get("minutes") == 60 * MIN_BILLED_HOURS else "not-begun",
             f"The cluster has never had an instance of class {SIZE}.",
             f"One that existed and has been deleted. Its class is {SIZE}.",
             f'Add one, and name its class: `add("parcels-3", size="{SIZE}")`. Then remove it, and read the bill.',
@@ -69,7 +69,7 @@ def check_short(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake("still-there", f"An instance of class {SIZE} still exists.", "It's deleted.")
     assert metered is not None
     told = number(evidence, "minutes", IN_MINUTES)
-    right = float(60 * sum(span.billed(metered.start, metered.end) for span in spans))
+    right = float(60 * sum(span.billed_hours(metered.start, metered.end) for span in spans))
     lived = float(60 * sum((span.end or metered.end) - span.start for span in spans))
     each = "" if len(spans) == 1 else f" It was started {len(spans)} times; each counts for at least 10."
     found = stands_for(told, right, {"in-hours": right / 60})
@@ -77,7 +77,7 @@ def check_short(region: RegionView, evidence: Evidence) -> Passed:
         seen, expected = f"`minutes` is {told:.4g}.{each}", "All minutes billed for this class."
         if found == "in-hours":
             raise Mistake(found, seen, expected)
-        if 0 < told < float(60 * MINIMUM_HOURS):
+        if 0 < told < float(60 * MIN_BILLED_HOURS):
             raise Mistake("its-life", seen, expected)
         raise Mistake(
             "other-minutes", seen, expected, f'Read the bill now that it\'s gone: `60 * hours("{SIZE}")`.'

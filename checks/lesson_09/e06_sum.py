@@ -81,7 +81,7 @@ def check_sum(region: RegionView, evidence: Evidence) -> Passed:
     writer_of(cluster_of(region, CLUSTER))
     with advising(AGAIN):
         used = amounts(evidence, "used", LARGE, XLARGE, "volume", "page reads", "log writes")
-    metered = region.metered(CLUSTER)
+    metered = region.metered_usage(CLUSTER)
     assert metered is not None, "its writer is there"
     now = {
         line.what: float(line.quantity) for line in bill(price_book(), metered.usage, 0, metered.end).lines

@@ -3,7 +3,7 @@ from fractions import Fraction
 
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.models.billing import BreakEven, break_even
+from aurora_lab.models.break_even import BreakEven, compute_break_even
 from aurora_lab.models.price_book import price_book
 
 from ..looks import numbers
@@ -91,7 +91,7 @@ def check_crossing(_region: RegionView, evidence: Evidence) -> Passed:
     """The learner's function on three clusters, against both bills of each."""
     with advising("The last lines of the answer cell make one for each cluster. Leave them as they were."):
         found, shares = (numbers(evidence, name, len(CLUSTERS)) for name in ("crossings", "shares"))
-    pairs = [break_even(price_book(), cluster(text), 0, MONTH) for text in CLUSTERS]
+    pairs = [compute_break_even(price_book(), cluster(text), 0, MONTH) for text in CLUSTERS]
     seen = f"Break-even points: {', '.join(f'{each:,.0f}' for each in found)} I/Os a month."
     expected = "For each cluster, the number of I/Os at which both bills are equal."
     cheaper, dearer = (Fraction(price(f"storage.{kind}")) for kind in ("standard", "io-optimized"))

@@ -2,9 +2,13 @@ from dataclasses import replace
 
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.models.billing import NOTHING, ClusterUsage, Curve, bill, break_even
-from aurora_lab.models.plan import PlanError, read_plan
+from aurora_lab.models.billing import bill
+from aurora_lab.models.break_even import compute_break_even
+from aurora_lab.models.curves import ZERO_CURVE, Curve
+from aurora_lab.models.plan import read_plan
+from aurora_lab.models.plan_table import PlanError
 from aurora_lab.models.price_book import PriceBookError, price_book
+from aurora_lab.models.usage import ClusterUsage
 
 from ..looks import number
 from .looks import MONTH, cluster, dollars, near
@@ -111,7 +115,7 @@ def check_plan(_region: RegionView, evidence: Evidence) -> Passed:
             "no-plan", str(error), "A plan that can be priced.", "Fix what that message complains about."
         ) from error
     _does_it(usage)
-    best = break_even(price_book(), _wanted(), 0, MONTH).io_optimized.total
+    best = compute_break_even(price_book(), _wanted(), 0, MONTH).io_optimized.total
     seen = f"The plan costs {dollars(float(cost))} a month."
     if float(cost - best) > 1:
         expected = "The cheapest of the four combinations that do the job."
@@ -122,7 +126,7 @@ def check_plan(_region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "dearer", seen, expected, "Is there more in it than two `db.r6g.large` and what's on the list?"
         )
-    standard = bill(price_book(), replace(usage, io_optimized=NOTHING), 0, MONTH).total
+    standard = bill(price_book(), replace(usage, io_optimized=ZERO_CURVE), 0, MONTH).total
     followed = bill(
         price_book(), replace(_wanted(serverless=True), io_optimized=Curve.constant(1)), 0, MONTH
     ).total

@@ -5,9 +5,10 @@ from typing import Any
 
 from aurora_lab.course.exercises import Evidence, Mistake, need
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.models.billing import ClusterUsage, shown
+from aurora_lab.models.money import format_money
 from aurora_lab.models.plan import read_plan
 from aurora_lab.models.price_book import price_book
+from aurora_lab.models.usage import ClusterUsage
 
 from ..looks import as_number, cluster_of, rows_of, writer_of
 
@@ -64,7 +65,7 @@ def stands_for(found: float, right: float, slips: Mapping[str, float]) -> str:
 
 def dollars(amount: float) -> str:
     """As `$1,234.50`; below a dollar with six places."""
-    return shown(Fraction(amount), fine=abs(amount) < 1)
+    return format_money(Fraction(amount), fine=abs(amount) < 1)
 
 
 def metered(evidence: Evidence, name: str) -> float:

@@ -33,7 +33,7 @@ class Move:
 
 def at_home(region: RegionView, cluster: str) -> RegionView:
     """The Region in which a cluster of the lesson is."""
-    return region.there(HOMES[cluster])
+    return region.in_region(HOMES[cluster])
 
 
 def the_world(region: RegionView) -> Document:

@@ -50,7 +50,7 @@ def the_shop(region: RegionView) -> str:
 def rows(region: RegionView, query: str, explanation: str = "") -> list[tuple[Any, ...]]:
     """Rows of a query on the shop's cluster. Raises Mistake `no-table`."""
     try:
-        return region.ask_dsql(the_shop(region), query)
+        return region.query_dsql(the_shop(region), query)
     except SqlError as error:
         if error.sqlstate != UNDEFINED_TABLE:
             raise

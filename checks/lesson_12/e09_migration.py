@@ -62,13 +62,13 @@ def check_migration(region: RegionView, _evidence: Evidence) -> Passed:
         )
     host, expected = branch_of(region)["Endpoint"], "Each title in `loans`, once."
     ((here,),) = rows(region, library, "select count(*) from loans")
-    ((there, titles),) = region.ask(host, "select count(*), count(distinct book) from loans", LOGIN)
+    ((there, titles),) = region.query(host, "select count(*), count(distinct book) from loans", LOGIN)
     if there < here:
         raise Mistake(
             "other-data", f"`{BRANCH}` has {there} loans, and `{LIBRARY}` has {here}.", "The same loans."
         )
     try:
-        ((kept, different),) = region.ask(host, "select count(*), count(distinct title) from titles", LOGIN)
+        ((kept, different),) = region.query(host, "select count(*), count(distinct title) from titles", LOGIN)
     except SqlError as error:
         raise Mistake(
             "no-titles",
@@ -88,7 +88,7 @@ def check_migration(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "missing-titles", f"`titles` has {different} titles, and `loans` has {titles}.", expected
         )
-    ((other,),) = region.ask(
+    ((other,),) = region.query(
         host, "select count(*) from titles where title not in (select book from loans)", LOGIN
     )
     if other:

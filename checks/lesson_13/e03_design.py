@@ -2,7 +2,8 @@ from collections import Counter
 
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.models.billing import ClusterUsage, shown
+from aurora_lab.models.money import format_money
+from aurora_lab.models.usage import ClusterUsage
 
 from .looks import (
     ACU_GIB,
@@ -135,7 +136,7 @@ def check_design(_region: RegionView, evidence: Evidence) -> Passed:
             f"`backup_retention_days` is {usage.retention_days}.",
             f"Any second of the last {DAYS} days.",
         )
-    seen = f"{counted(sizes)}: {shown(cost)} a month."
+    seen = f"{counted(sizes)}: {format_money(cost)} a month."
     if cost > BUDGET:
         expected = f"At most ${BUDGET} a month."
         if usage.io_optimized.at(0):
@@ -155,7 +156,7 @@ def check_design(_region: RegionView, evidence: Evidence) -> Passed:
                 "is there anything else in the plan that the brief doesn't ask for?",
             )
         raise Mistake("over-budget", seen, expected)
-    return Passed(f"{seen} That's {shown(BUDGET - cost)} under the budget.")
+    return Passed(f"{seen} That's {format_money(BUDGET - cost)} under the budget.")
 
 
 def first_day_only(usage: ClusterUsage) -> bool:

@@ -3,7 +3,7 @@ from collections import Counter
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import Document, RegionView
 from aurora_lab.emulator.controlplane.metadata.instance_classes import SERVERLESS_CLASS
-from aurora_lab.models.billing import ClusterUsage
+from aurora_lab.models.usage import ClusterUsage
 
 from ..looks import cluster_of, names
 from .looks import (

@@ -3,8 +3,10 @@ from datetime import timedelta
 
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.models.billing import ClusterUsage, Curve, bill
+from aurora_lab.models.billing import bill
+from aurora_lab.models.curves import Curve
 from aurora_lab.models.price_book import price_book
+from aurora_lab.models.usage import ClusterUsage
 
 from ..looks import number
 from .looks import BIKES, BUDGET, MONTH, REPORTS, Ride, outages, the_plan, the_ride, typos_in, within

@@ -11,9 +11,12 @@ from typing import Any
 from aurora_lab.course.exercises import Evidence, Mistake, need
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.emulator.controlplane.metadata.instance_classes import SERVERLESS_CLASS, vcpus_and_memory
-from aurora_lab.models.billing import ClusterUsage, Curve, bill
-from aurora_lab.models.plan import PlanError, read_plan
+from aurora_lab.models.billing import bill
+from aurora_lab.models.curves import Curve
+from aurora_lab.models.plan import read_plan
+from aurora_lab.models.plan_table import PlanError
 from aurora_lab.models.price_book import PriceBookError, price_book
+from aurora_lab.models.usage import ClusterUsage
 
 from ..looks import cluster_of, moment, rows_of, writer_of
 

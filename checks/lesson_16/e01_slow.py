@@ -1,6 +1,6 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.course.scenarios.lesson_16 import BUILT, LOOKUPS
+from aurora_lab.course.scenarios.pizzeria_schema import INDEX_STATUS_SQL, LOOKUP_COLUMNS
 
 from .looks import ask, named, nobody_harmed, same_server, the_incident
 
@@ -66,9 +66,9 @@ def check_slow(region: RegionView, evidence: Evidence) -> Passed:
     now = the_incident(region, 1)
     wait = named(region, now, evidence, "cause_1")
     same_server(region, now)
-    column = LOOKUPS[now.behind_it]
+    column = LOOKUP_COLUMNS[now.behind_it]
     plan = " ".join(str(line) for (line,) in ask(region, f"explain select * from orders where {column} = 7"))
-    found = ask(region, BUILT, column)
+    found = ask(region, INDEX_STATUS_SQL, column)
     if "Seq Scan" in plan:
         seen = f"Each lookup of {now.behind_it} still reads the whole table."
         expected = f"An index on `orders` that finds a {column}."

@@ -2,7 +2,8 @@ import time
 
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.course.scenarios.lesson_16 import PAID_LATE, TILLS
+from aurora_lab.course.scenarios.pizzeria_schema import TILLS
+from aurora_lab.course.scenarios.pizzeria_workloads import PAID_LATE_MESSAGE
 
 from .looks import (
     LOOK_SECONDS,
@@ -117,10 +118,10 @@ def check_line(region: RegionView, evidence: Evidence) -> Passed:
             f"On average, {waiting:.1f} of the {TILLS} tills are waiting for another one.",
             f"Fewer than {CALM_TILLS:g}.",
         )
-    if complaints(region).get("till", "").endswith(PAID_LATE):
+    if complaints(region).get("till", "").endswith(PAID_LATE_MESSAGE):
         raise Mistake(
             "paid-late",
-            f"During this incident, a till has reported: {PAID_LATE}",
+            f"During this incident, a till has reported: {PAID_LATE_MESSAGE}",
             "Every customer pays before their order is stored.",
         )
     nobody_harmed(region)

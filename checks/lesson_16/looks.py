@@ -7,7 +7,8 @@ from datetime import datetime
 
 from aurora_lab.course.exercises import Copied, Evidence, Mistake, need
 from aurora_lab.course.region_view import RegionView, Row
-from aurora_lab.course.scenarios.lesson_16 import INCIDENTS, MIGRATION, USERS, culprit
+from aurora_lab.course.scenarios.pizzeria_incidents import INCIDENTS, choose_culprit
+from aurora_lab.course.scenarios.pizzeria_schema import MIGRATION_PROGRAM, PROGRAM_USERS
 
 from ..looks import alone, cluster_of, meant, moment, names, rows_of, running_writer
 
@@ -18,7 +19,7 @@ CONNECT_SECONDS = 5.0
 COMPLAINT_SECONDS = 0.5
 """Until a program that has just been cut off is back, and says so."""
 AGAIN = "To start over, run the cell with `pizza.incident` again, and then your answer."
-PROGRAMS = (*USERS, MIGRATION)
+PROGRAMS = (*PROGRAM_USERS, MIGRATION_PROGRAM)
 BOTH = "The wait that makes up most of the load, and the program behind it: two words."
 
 
@@ -68,7 +69,7 @@ def the_incident(region: RegionView, number: int) -> Now:
             "They sell while you work.",
             "Has the kernel been restarted? The programs run in it, and end with it. " + AGAIN,
         )
-    return Now(number, culprit(number, seed), instances, moment(began), ended_by)
+    return Now(number, choose_culprit(number, seed), instances, moment(began), ended_by)
 
 
 def named(region: RegionView, now: Now, evidence: Evidence, name: str) -> str:
@@ -128,7 +129,7 @@ def program_of(region: RegionView, pid: int) -> str:
     for log in region.logs(running_writer(region, cluster_of(region, CLUSTER)), 2):  # each has an hour
         if ended := re.findall(rf":(\w+)@{DATABASE}:\[{pid}\]:.*(?:administrator command|user request)", log):
             # The migration signs in as the tables' owner.
-            return ended[-1] if ended[-1] in USERS else MIGRATION
+            return ended[-1] if ended[-1] in PROGRAM_USERS else MIGRATION_PROGRAM
     return ""
 
 

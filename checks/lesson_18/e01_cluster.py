@@ -74,7 +74,7 @@ def check_cluster(region: RegionView, _evidence: Evidence) -> Passed:
     if (window := cluster["BacktrackWindow"]) < DAY:
         raise Mistake("short-window", f"The backtrack window is {window:,} seconds.", expected)
     _, writer = the_school(region)
-    if not region.signs_in(cluster["Endpoint"], Login("teacher", "chalk-dust-18", "school")):
+    if not region.can_log_in_to_mysql(cluster["Endpoint"], Login("teacher", "chalk-dust-18", "school")):
         raise Mistake(
             "other-password",
             "`teacher` can't sign in with the password `chalk-dust-18`.",

@@ -9,7 +9,7 @@ from contextlib import ExitStack
 
 from nbgrader.preprocessors import Execute
 
-from aurora_lab.course.checker import CHECK_FAILED_ITSELF
+from aurora_lab.course.verdicts import CHECK_CRASHED_PREFIX
 from aurora_lab.emulator.runtime.environment import use_environment
 from aurora_lab.grader.forked import sharing
 from aurora_lab.grader.fresh_region import fresh_region
@@ -35,7 +35,7 @@ class ExecuteInFreshRegion(Execute):
             notebook, resources = super().preprocess(*arguments, **named)
         for cell in notebook.cells:
             for output in cell.get("outputs", ()):
-                if CHECK_FAILED_ITSELF in output.get("evalue", ""):
+                if CHECK_CRASHED_PREFIX in output.get("evalue", ""):
                     # nbgrader then stores no score, and names the submission at its end.
                     raise RuntimeError(f"Not graded, since a check has crashed:{output.evalue}")
         return notebook, resources

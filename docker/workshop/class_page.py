@@ -14,7 +14,14 @@ from jupyterhub.services.auth import HubOAuthCallbackHandler, HubOAuthenticated
 from tornado.ioloop import IOLoop
 from tornado.web import Application, HTTPError, RequestHandler, authenticated
 
-from aurora_lab.course.classroom import NoClassError, as_json, chosen, for_the_room, homes, look
+from aurora_lab.course.classroom import (
+    NoClassError,
+    learner_homes,
+    projector_view_json,
+    read_class_status,
+    select_lesson,
+    teacher_view_json,
+)
 from aurora_lab.course.places import find_places, read_catalog
 
 PAGES = Path(__file__).parent
@@ -50,17 +57,17 @@ class Now(OfTeacher):
         folder, entries = Path(sys.argv[1]), read_catalog(find_places().lessons)
         self.set_header("Content-Type", "application/json")
         try:
-            learners = homes(folder)
+            learners = learner_homes(folder)
         except NoClassError:  # nobody has signed in yet
             learners = {}
         try:
-            entry = chosen(self.get_query_argument("lesson", ""), learners.values(), entries)
+            entry = select_lesson(self.get_query_argument("lesson", ""), learners.values(), entries)
         except NoClassError as error:
             self.set_status(404)
             self.write({"error": str(error)})
             return
-        shown = for_the_room if self.get_query_argument("view", "") == "room" else as_json
-        self.write(shown(look(folder, entry.number) if learners else [], entry))
+        shown = projector_view_json if self.get_query_argument("view", "") == "room" else teacher_view_json
+        self.write(shown(read_class_status(folder, entry.number) if learners else [], entry))
 
 
 if __name__ == "__main__":

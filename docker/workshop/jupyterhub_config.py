@@ -17,7 +17,7 @@ from pathlib import Path
 
 import psutil
 
-from aurora_lab.course.classroom import end_regions
+from aurora_lab.course.classroom import stop_regions
 
 c = get_config()  # noqa: F821 - JupyterHub's
 
@@ -50,7 +50,7 @@ c.SimpleLocalProcessSpawner.environment = {"AURORA_LAB_HOME": lambda spawner: f"
 c.SimpleLocalProcessSpawner.cmd = ["serve", "--runtime", "embedded"]
 c.Spawner.start_timeout = c.Spawner.http_timeout = 300  # Seconds: a whole class begins at once,
 c.LocalProcessSpawner.interrupt_timeout = 60  # and ends at once.
-atexit.register(end_regions, folder / "learners")
+atexit.register(stop_regions, folder / "learners")
 # The page on which a learner waits asks once, and gets its answer when the server is there. This proxy would give up
 # after 20 seconds, and the page would wait for ever; and it would pass on ten requests at a time, so that the eleventh
 # learner were turned away.

@@ -31,24 +31,24 @@ from nbval.kernel import CURRENT_ENV_KERNEL_NAME, NbvalKernelspecManager  # type
 
 from aurora_lab.cli.authoring.lint import lint
 from aurora_lab.course import notebooks
-from aurora_lab.course.cards import Mood, reference
-from aurora_lab.course.checkpoint import begin
+from aurora_lab.course.cards import Status, build_unchecked_card
+from aurora_lab.course.checkpoint import run_lesson_setup
 from aurora_lab.course.exercises import Lesson, load_lesson
-from aurora_lab.course.places import CourseError, Places
-from aurora_lab.course.plaintext import Runner
-from aurora_lab.course.source import (
+from aurora_lab.course.kernel_connection import print_to_stderr
+from aurora_lab.course.kernel_runner import KernelRunner
+from aurora_lab.course.lesson_source import (
     GIVEN,
     INSTRUCTOR,
-    LEARNERS,
-    Cell,
+    LEARNER_ROLES,
     FrontMatter,
-    Source,
+    LessonSource,
+    SourceCell,
     SourceError,
     read_source,
-    without_solution,
+    strip_solution,
 )
-from aurora_lab.course.surroundings import say
-from aurora_lab.course.views.stored_map import forget_widgets
+from aurora_lab.course.places import CourseError, CoursePaths
+from aurora_lab.course.views.stored_map import strip_widgets
 from aurora_lab.grader.fresh_region import fresh_region
 
 SCHEMA = 3
@@ -56,12 +56,12 @@ SCHEMA = 3
 CELL_SECONDS = 120
 
 
-def build_lesson(source: Source, lesson: Lesson) -> Any:
+def build_lesson(source: LessonSource, lesson: Lesson) -> Any:
     """The notebook that a learner opens."""
     return _notebook(source, lesson, solved=False)
 
 
-def build_solution(source: Source, lesson: Lesson) -> Any:
+def build_solution(source: LessonSource, lesson: Lesson) -> Any:
     """The solved notebook, not yet executed. It keeps the solution's marks, which nbgrader needs."""
     return _notebook(source, lesson, solved=True)
 
@@ -88,33 +88,33 @@ def execute(notebook: Any, environment: Mapping[str, str], folder: Path) -> None
         client.execute(env=dict(environment), stderr=subprocess.DEVNULL)
     except CellExecutionError as error:
         raise CourseError(f"A cell of the solved notebook failed:\n{error}") from error
-    forget_widgets(notebook)
+    strip_widgets(notebook)
 
 
 def unsolved(notebook: Any) -> list[str]:
     """The exercises that the executed notebook doesn't solve, each with what its check says."""
     found = []
     for cell in notebook.cells:
-        mark = notebooks.mark(cell)
+        mark = notebooks.cell_mark(cell)
         if mark.get("role") == "check":
             said = "\n".join(output.get("data", {}).get("text/plain", "") for output in cell.outputs)
-            if f"{Mood.PASS.value[0]} {mark['exercise']} " not in said:
+            if f"{Status.PASS.value[0]} {mark['exercise']} " not in said:
                 found.append(
                     f"The solution doesn't solve {mark['exercise']}:\n{said or 'The check said nothing.'}"
                 )
     return found
 
 
-def _notebook(source: Source, lesson: Lesson, *, solved: bool) -> Any:
-    notebook = notebooks.new()
-    notebook.metadata["kernelspec"] = dict(notebooks.KERNEL)
+def _notebook(source: LessonSource, lesson: Lesson, *, solved: bool) -> Any:
+    notebook = notebooks.new_notebook()
+    notebook.metadata["kernelspec"] = dict(notebooks.KERNELSPEC)
     notebook.metadata["language_info"] = {"name": "python"}
     notebook.metadata["aurora_lab"] = {
-        "lesson": source.front.lesson,
-        "title": source.front.title,
-        "minutes": source.front.minutes,
+        "lesson": source.front_matter.lesson,
+        "title": source.front_matter.title,
+        "minutes": source.front_matter.minutes,
     }
-    notebook.cells.append(notebooks.prose(_opening(source.front), id="opening"))
+    notebook.cells.append(notebooks.new_markdown_cell(_opening(source.front_matter), id="opening"))
     extra, extras = False, []
     for cell in source.cells:
         if cell.kind == "markdown" and (headings := re.findall(r"^## (.*)", cell.source, re.MULTILINE)):
@@ -139,16 +139,16 @@ def _opening(front: FrontMatter) -> str:
     )
 
 
-def _cell(cell: Cell, source: Source, lesson: Lesson, *, solved: bool) -> Any:
+def _cell(cell: SourceCell, source: LessonSource, lesson: Lesson, *, solved: bool) -> Any:
     if cell.kind == "markdown":
-        made = notebooks.prose(cell.source, id=cell.id)
+        made = notebooks.new_markdown_cell(cell.source, id=cell.id)
         if cell.picture:
             made["attachments"] = {cell.picture: _attachment(source.path.parent / "pictures" / cell.picture)}
         if cell.tags:
             made.metadata["tags"] = list(cell.tags)
         return made
-    text = cell.source if solved or cell.role not in LEARNERS else without_solution(cell.source)
-    made = notebooks.code(text, id=cell.id)
+    text = cell.source if solved or cell.role not in LEARNER_ROLES else strip_solution(cell.source)
+    made = notebooks.new_code_cell(text, id=cell.id)
     made.metadata["aurora_lab"] = {"role": cell.role, "id": cell.id}
     if cell.exercise:
         made.metadata["aurora_lab"]["exercise"] = cell.exercise
@@ -156,19 +156,23 @@ def _cell(cell: Cell, source: Source, lesson: Lesson, *, solved: bool) -> Any:
         made.metadata["tags"] = list(cell.tags)
     made.metadata["nbgrader"] = _nbgrader(cell, lesson)
     if cell.role == "check" and not solved:
-        made.outputs = [notebooks.shown(reference(cell.exercise, lesson[cell.exercise].title).bundle())]
+        made.outputs = [
+            notebooks.new_output(
+                build_unchecked_card(cell.exercise, lesson[cell.exercise].title).mime_bundle()
+            )
+        ]
     return made
 
 
-def _nbgrader(cell: Cell, lesson: Lesson) -> dict[str, Any]:
+def _nbgrader(cell: SourceCell, lesson: Lesson) -> dict[str, Any]:
     """nbgrader's metadata: checks are its tests, answers its solutions, all else is locked."""
     graded = cell.role == "check"
     marks: dict[str, Any] = {
         "schema_version": SCHEMA,
         "grade_id": cell.id,
         "grade": graded,
-        "solution": cell.role in LEARNERS,
-        "locked": cell.role not in LEARNERS,
+        "solution": cell.role in LEARNER_ROLES,
+        "locked": cell.role not in LEARNER_ROLES,
         "task": False,
     }
     if graded:
@@ -222,13 +226,13 @@ def keep_outputs(solved: Any, former: Path) -> bool:
     return True
 
 
-def build(places: Places, number: str, *, check: bool, keep: bool = False) -> list[str]:
+def build(places: CoursePaths, number: str, *, check: bool, keep: bool = False) -> list[str]:
     """Build one lesson; with `check`, return what is out of date instead. Raises CourseError, SourceError.
 
     With `keep`, a solved notebook whose code hasn't changed isn't executed again.
     """
-    source = read_source(places.source(number))
-    lesson = load_lesson(places.check_file(number))
+    source = read_source(places.source_path(number))
+    lesson = load_lesson(places.checks_path(number))
     faults = lint(source, lesson)
     if faults:
         return faults
@@ -246,7 +250,9 @@ def build(places: Places, number: str, *, check: bool, keep: bool = False) -> li
     target.write_text(notebooks.dumps(learners), encoding="utf-8")
     if not (keep and keep_outputs(solved, solved_target)):
         with fresh_region() as region:
-            begin(lesson, Runner(region.workspace, region.environment(), lesson.id, say))
+            run_lesson_setup(
+                lesson, KernelRunner(region.workspace, region.environment(), lesson.id, print_to_stderr)
+            )
             execute(solved, region.environment(), region.workspace)
             scrub(solved, {str(region.home.folder): "HOME", str(region.workspace): "."})
         if failed := unsolved(solved):
@@ -287,13 +293,13 @@ def repository(root: Path) -> str:
     return address if address.startswith(GITHUB) else ""
 
 
-def for_colab(source: Source, repository: str) -> Source:
+def for_colab(source: LessonSource, repository: str) -> LessonSource:
     """The lesson with its link and its install cell, if the project has an address."""
     if not repository:
         return source
     place = repository.removeprefix(GITHUB)
     name = f"{source.path.stem}.ipynb"
     address = f"https://colab.research.google.com/github/{place}/blob/main/lessons/{name}"
-    link = Cell("markdown", LINK.format(address=address), GIVEN, "", "colab-link")
-    install = Cell("code", INSTALL.format(repository=repository), GIVEN, "", INSTALL_ID)
+    link = SourceCell("markdown", LINK.format(address=address), GIVEN, "", "colab-link")
+    install = SourceCell("code", INSTALL.format(repository=repository), GIVEN, "", INSTALL_ID)
     return replace(source, cells=(link, install, *source.cells))

@@ -14,10 +14,10 @@ from itertools import pairwise
 from typing import Any
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.cards import Mood
-from aurora_lab.course.places import Places
-from aurora_lab.course.views import picture
-from aurora_lab.course.views.picture import draw
+from aurora_lab.course.cards import Status
+from aurora_lab.course.places import CoursePaths
+from aurora_lab.course.views import drawing, svg_map
+from aurora_lab.course.views.cluster_map import render_map
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.controlplane.lab_api.fault_requests import build_fault_request
@@ -40,7 +40,7 @@ Moment = tuple[float, dict[str, Any]]
 """When something was seen, in seconds, and what: the region's answer to the live map."""
 
 
-def film(places: Places) -> str:
+def film(places: CoursePaths) -> str:
     """The picture, from a region that is started for it, and from the solved notebook's card."""
     card = _card(places)
     seen = " ".join(card[1:])
@@ -50,9 +50,9 @@ def film(places: Places) -> str:
     return _drawn(moments, card)
 
 
-def _card(places: Places) -> list[str]:
+def _card(places: CoursePaths) -> list[str]:
     """The lines of the exercise's card up to what was seen."""
-    solved = notebooks.read(places.source(LESSON).with_suffix(".ipynb"))
+    solved = notebooks.read(places.source_path(LESSON).with_suffix(".ipynb"))
     for cell in solved.cells:
         for output in cell.get("outputs", ()):
             text = "".join(output.get("data", {}).get("text/plain", ""))
@@ -127,7 +127,7 @@ def _is_well(seen: dict[str, Any], without: str) -> bool:
 
 def _drawn(moments: Sequence[Moment], card: Sequence[str]) -> str:
     # The frames take the colors of the whole.
-    frames = [(at, draw(seen, CLUSTER).svg.replace(picture.THEME, "")) for at, seen in moments]
+    frames = [(at, render_map(seen, CLUSTER).svg.replace(drawing.THEME_CSS, "")) for at, seen in moments]
     frames = [frame for number, frame in enumerate(frames) if not number or frame[1] != frames[number - 1][1]]
     shown = [max(SHORTEST, SLOWLY * (after - at)) for (at, _), (after, _) in pairwise(frames)]
     shown.append(LAST)
@@ -139,26 +139,28 @@ def _drawn(moments: Sequence[Moment], card: Sequence[str]) -> str:
         for number, (_, svg) in enumerate(frames)
     )
     return (
-        f"<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 {picture.WIDTH} {whole:g}' "
+        f"<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 {svg_map.WIDTH} {whole:g}' "
         f"font-family='system-ui, sans-serif'><style>{''.join(_timing(shown))}</style>"
-        f"<rect width='100%' height='100%' rx='8' fill='{picture.GROUND}'/>{parts}</svg>\n"
+        f"<rect width='100%' height='100%' rx='8' fill='{drawing.BACKGROUND_COLOR}'/>{parts}</svg>\n"
     )
 
 
 def _drawn_card(card: Sequence[str], top: float) -> str:
     title, *lines = card
-    color = Mood.PASS.value[1]
+    color = Status.PASS.value[1]
     drawn = f"<rect x='14' y='{top + 4:g}' width='5' height='{12 + 20 * len(card)}' fill='{color}'/>"
-    drawn += picture.text(32, top + 22, title, 14, picture.INK, bold=True)
+    drawn += drawing.svg_text(32, top + 22, title, 14, drawing.TEXT_COLOR, bold=True)
     for number, line in enumerate(lines, start=1):
-        drawn += picture.text(32, top + 22 + 20 * number, re.sub(r"^Seen:\s*", "", line), 13, picture.INK)
+        drawn += drawing.svg_text(
+            32, top + 22 + 20 * number, re.sub(r"^Seen:\s*", "", line), 13, drawing.TEXT_COLOR
+        )
     return drawn
 
 
 def _timing(shown: Sequence[float]) -> Iterator[str]:
     """The style sheet: one frame after the other. Who wants no motion sees the last one."""
     whole, begin = sum(shown), 0.0
-    yield f"svg{{{picture.THEME}}}@media(prefers-color-scheme:dark){{svg{{{DARK}}}}}"
+    yield f"svg{{{drawing.THEME_CSS}}}@media(prefers-color-scheme:dark){{svg{{{DARK}}}}}"
     for number, seconds in enumerate(shown):
         first, end = (f"{100 * moment / whole:.2f}%" for moment in (begin, begin + seconds))
         before = "" if not number else "0%{opacity:0}"

@@ -15,9 +15,9 @@ from itertools import accumulate
 from pathlib import Path
 
 from aurora_lab.course.exercises import Exercise, Lesson
-from aurora_lab.course.own_words import TABLE, lessons_with, write_own
-from aurora_lab.course.places import CourseError, Places
-from aurora_lab.course.source import INSTRUCTOR, Source, solution
+from aurora_lab.course.lesson_source import INSTRUCTOR, LessonSource, find_solution
+from aurora_lab.course.own_words import WORD_TABLE_FILE, lessons_with_variants, write_lesson_variant
+from aurora_lab.course.places import CourseError, CoursePaths
 from aurora_lab.grader.submissions.class_words import ClassWords
 from aurora_lab.grader.submissions.people import Roster
 
@@ -43,7 +43,7 @@ TEACHERS: Mapping[str, Mapping[str, int | None]] = {
 """What learners don't get of an exercise: arguments by name, and the place of those that may be given without it."""
 
 
-def hand_out(places: Places, target: Path) -> None:
+def hand_out(places: CoursePaths, target: Path) -> None:
     """Write the course for learners to a new folder. Raises CourseError, OSError."""
     if target.exists() and any(target.iterdir()):
         raise CourseError(f"{target} is not empty. Name a new folder.")
@@ -58,14 +58,14 @@ def hand_out(places: Places, target: Path) -> None:
             shutil.copytree(source, target / name, ignore=ignore)
         elif source.exists():
             shutil.copy(source, target / name)
-    for lesson in places.numbers():
-        files = Places(target).check_files(lesson)
+    for lesson in places.lesson_numbers():
+        files = CoursePaths(target).check_files(lesson)
         texts = _without_answers(tuple(path.read_text(encoding="utf-8") for path in files))
         for path, text in zip(files, texts, strict=True):
             path.write_text(text, encoding="utf-8")
 
 
-def hand_out_to(places: Places, target: Path, roster: Roster, seed: str) -> list[Path]:
+def hand_out_to(places: CoursePaths, target: Path, roster: Roster, seed: str) -> list[Path]:
     """Write a course for each learner of a class, with words of their own; the folders. Raises CourseError, OSError."""
     if target.exists() and any(target.iterdir()):
         raise CourseError(f"{target} is not empty. Name a new folder.")
@@ -75,11 +75,11 @@ def hand_out_to(places: Places, target: Path, roster: Roster, seed: str) -> list
         names[name if name not in names else f"{name} {number}"] = number
     words = ClassWords(places, roster, seed)
     for name, number in names.items():
-        theirs = Places(target / name)
+        theirs = CoursePaths(target / name)
         hand_out(places, theirs.root)
-        for lesson in lessons_with(places.checks):
-            write_own(theirs, lesson, words.keys[number], theirs, roster.name_of(number))
-        (theirs.checks / TABLE).unlink()
+        for lesson in lessons_with_variants(places.checks):
+            write_lesson_variant(theirs, lesson, words.keys[number], theirs, roster.name_of(number))
+        (theirs.checks / WORD_TABLE_FILE).unlink()
     return [target / name for name in names]
 
 
@@ -147,9 +147,9 @@ def _with(text: str, file: ast.Module, parts: Mapping[ast.AST, str]) -> str:
 # An instructor's notes on a lesson: remarks from its source, predictions, answers and known mistakes.
 
 
-def instructor_notes(source: Source, lesson: Lesson) -> str:
+def instructor_notes(source: LessonSource, lesson: Lesson) -> str:
     """A lesson's notes as Markdown: what its source says to instructors, and each exercise with its answers."""
-    front = source.front
+    front = source.front_matter
     parts = [
         f"# {front.lesson} · {front.title}: notes for instructors",
         f"{front.minutes} minutes, {len(lesson.exercises)} exercises. When late: {front.when_late}",
@@ -168,7 +168,7 @@ def instructor_notes(source: Source, lesson: Lesson) -> str:
                 parts += [question, f"It's **{told.right}**. {told.why}"]
                 parts += [f"Tempting: {told.tempting}"] if told.tempting else []
                 parts += [f"Ask: {told.ask}"] if told.ask else []
-            parts += _answers(item, solution(source, cell.exercise))
+            parts += _answers(item, find_solution(source, cell.exercise))
     return "\n\n".join(parts) + "\n"
 
 

@@ -7,19 +7,19 @@ from collections import Counter
 from collections.abc import Iterator
 
 from aurora_lab.course.exercises import Exercise, Lesson
-from aurora_lab.course.facts import facts
-from aurora_lab.course.real_aws.plan import MAGIC, magic_line, read_plan
-from aurora_lab.course.real_aws.session import RealAwsError
-from aurora_lab.course.source import (
+from aurora_lab.course.facts import load_facts
+from aurora_lab.course.lesson_source import (
     GIVEN,
     INSTRUCTOR,
-    LEARNERS,
+    LEARNER_ROLES,
     REAL_AWS,
     FrontMatter,
-    Source,
-    solution,
-    without_solution,
+    LessonSource,
+    find_solution,
+    strip_solution,
 )
+from aurora_lab.course.real_aws.errors import RealAwsError
+from aurora_lab.course.real_aws.plan import MAGIC, magic_arguments, parse_plan
 
 MAX_CODE_LINES = 25
 MAX_CODE_WIDTH = 92
@@ -40,10 +40,10 @@ FIGURE = re.compile(r"\b\d[\d.,]*\s?(?:%|(?:[KMGTP]i?B|ACUs?|IOPS|vCPUs?|years?|
 """A quantity of the kind that AWS states and changes."""
 
 
-def lint(source: Source, lesson: Lesson) -> list[str]:
+def lint(source: LessonSource, lesson: Lesson) -> list[str]:
     """The faults of a lesson and its checks; none is the aim."""
     return [
-        *_front(source.path.name, source.front),
+        *_front(source.path.name, source.front_matter),
         *_cells(source),
         *_citations(source),
         *_real_aws(source),
@@ -62,10 +62,10 @@ def _front(name: str, front: FrontMatter) -> Iterator[str]:
         yield f"{name}: the front matter does not say what to leave out when late."
 
 
-def _cells(source: Source) -> Iterator[str]:
+def _cells(source: LessonSource) -> Iterator[str]:
     for number, cell in enumerate(source.cells, start=1):
         where = f"{source.path.name}, cell {number}"
-        read = without_solution(cell.source) if cell.role in LEARNERS else cell.source
+        read = strip_solution(cell.source) if cell.role in LEARNER_ROLES else cell.source
         lines = len(read.splitlines())
         words = len(re.findall(r"\w+", re.sub(r"`[^`]*`|\([^)]*\)|\|", " ", cell.source)))
         if cell.kind == "code" and lines > MAX_CODE_LINES:
@@ -85,7 +85,7 @@ def _cells(source: Source) -> Iterator[str]:
             yield f"{where}: the prose does not show its picture, as ![what it shows](attachment:{cell.picture})."
 
 
-def _citations(source: Source) -> Iterator[str]:
+def _citations(source: LessonSource) -> Iterator[str]:
     """Facts are cited by number: prices with their date, AWS's figures in the paragraph that names them."""
     for number, cell in enumerate(source.cells, start=1):
         if cell.kind != "markdown":
@@ -95,7 +95,7 @@ def _citations(source: Source) -> Iterator[str]:
             if not CITATION.fullmatch(found):
                 yield f"{where}: {found} is not a citation; write each as [3.11]."
         for found in CITATION.findall(cell.source):
-            if found.strip("[]") not in facts().rows:
+            if found.strip("[]") not in load_facts().rows:
                 yield f"{where}: {found} is no row of the fact table."
         for paragraph in re.split(r"\n\s*\n", cell.source):
             cited = bool(CITATION.search(paragraph))
@@ -107,27 +107,27 @@ def _citations(source: Source) -> Iterator[str]:
                     yield f"{where}: {figure[0]!r} is a figure of AWS's and needs its citation, as [3.11]."
 
 
-def _real_aws(source: Source) -> Iterator[str]:
+def _real_aws(source: LessonSource) -> Iterator[str]:
     """An optional cell does nothing unless it's asked for. The first one says what it makes, for its price."""
     cells = [cell for cell in source.cells if cell.role == REAL_AWS and cell.kind == "code"]
     running = [cell for cell in cells if not all(line.startswith("#") for line in cell.source.splitlines())]
     for cell in running:
         if not cell.source.startswith(MAGIC):
             yield f"{source.path.name}: a cell tagged {REAL_AWS} begins with {MAGIC}, or it would run unasked."
-    lines = [line for cell in running if (line := magic_line(cell.source))]
-    if running and not magic_line(running[0].source):
+    lines = [line for cell in running if (line := magic_arguments(cell.source))]
+    if running and not magic_arguments(running[0].source):
         yield f"{source.path.name}: the first cell on AWS does not say what it makes ({MAGIC} 05 | 1 Aurora ...)."
     for line in lines:
         try:
-            plan = read_plan(line)
+            plan = parse_plan(line)
         except RealAwsError as error:
             yield f"{source.path.name}: {error}"
         else:
-            if plan.lesson != source.front.lesson:
-                yield f"{source.path.name}: a plan of lesson {plan.lesson} in lesson {source.front.lesson}."
+            if plan.lesson != source.front_matter.lesson:
+                yield f"{source.path.name}: a plan of lesson {plan.lesson} in lesson {source.front_matter.lesson}."
 
 
-def _pairs(source: Source, lesson: Lesson) -> Iterator[str]:
+def _pairs(source: LessonSource, lesson: Lesson) -> Iterator[str]:
     """Each exercise has one answer and one check in the lesson, and a prediction where it expects one."""
     found = Counter((cell.exercise, cell.role) for cell in source.cells if cell.exercise)
     for identifier, item in lesson.exercises.items():
@@ -140,10 +140,10 @@ def _pairs(source: Source, lesson: Lesson) -> Iterator[str]:
         yield f"{source.path.name}: {len(lesson.exercises)} exercises, at least {MIN_EXERCISES}."
 
 
-def _registry(source: Source, lesson: Lesson) -> Iterator[str]:
+def _registry(source: LessonSource, lesson: Lesson) -> Iterator[str]:
     for item in lesson.exercises.values():
         yield from _exercise(item)
-        answer = " ".join(solution(source, item.id).split())
+        answer = " ".join(find_solution(source, item.id).split())
         if any(answer and answer in " ".join(hint.split()) for hint in item.hints):
             yield f"exercise {item.id}: a hint is the whole solution; the last one is nearly it."
 
@@ -162,7 +162,7 @@ def _exercise(item: Exercise) -> Iterator[str]:
         yield f"exercise {item.id}: the right prediction is none of its letters."
 
 
-def _whole(source: Source) -> Iterator[str]:
+def _whole(source: LessonSource) -> Iterator[str]:
     cells = [cell for cell in source.cells if cell.role != INSTRUCTOR]
     prose = "\n".join(cell.source for cell in cells if cell.kind == "markdown")
     if not CITATION.search(prose):

@@ -30,7 +30,7 @@ from rich.console import Console
 from rich.table import Table
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.lab import RAISE_VARIABLE
+from aurora_lab.course.lab import CHECK_MODE_ENV_VAR
 from aurora_lab.course.places import find_places
 from aurora_lab.grader.forked import compile_packages, sharing
 from aurora_lab.grader.fresh_region import GRADING_SCALE, fresh_region
@@ -142,7 +142,7 @@ def ours(count: int, jobs: int, sandbox: str) -> list[Figure]:
 def nbgrader(folder: Path, environment: Mapping[str, str], count: int) -> Figure:
     inside = {
         **environment,
-        RAISE_VARIABLE: "raise",
+        CHECK_MODE_ENV_VAR: "raise",
         "JUPYTER_CONFIG_DIR": f"{folder}/config",
         "JUPYTER_DATA_DIR": f"{folder}/data",
     }
@@ -155,8 +155,8 @@ def nbgrader(folder: Path, environment: Mapping[str, str], count: int) -> Figure
     released = notebooks.read(folder / "release" / "lesson" / _solved().name)
     answers = {cell.id: cell.source for cell in notebooks.read(_solved()).cells}
     for cell in released.cells:
-        if notebooks.mark(cell).get("role") in ("answer", "prediction"):
-            cell.source = answers[notebooks.mark(cell)["id"]]
+        if notebooks.cell_mark(cell).get("role") in ("answer", "prediction"):
+            cell.source = answers[notebooks.cell_mark(cell)["id"]]
     for number in range(count):
         submitted = folder / "submitted" / f"learner{number:02}" / "lesson"
         submitted.mkdir(parents=True)
@@ -201,11 +201,11 @@ def _for_otter(folder: Path) -> tuple[Path, Path]:
     made = notebooks.read(_solved())
     names: dict[str, str] = {}
     for cell in made.cells:
-        mark = notebooks.mark(cell)
+        mark = notebooks.cell_mark(cell)
         if mark.get("role") == "check":
             names[mark["exercise"]] = f"q{len(names) + 1}"
             cell.source = f'grader.check("{names[mark["exercise"]]}")'
-    made.cells.insert(0, notebooks.code("import otter\ngrader = otter.Notebook()", "otter"))
+    made.cells.insert(0, notebooks.new_code_cell("import otter\ngrader = otter.Notebook()", "otter"))
     submission = folder / "submission.ipynb"
     submission.write_text(notebooks.dumps(made), encoding="utf-8")
     archive = folder / "autograder.zip"
@@ -224,7 +224,7 @@ def _for_otter(folder: Path) -> tuple[Path, Path]:
 
 
 def _solved() -> Path:
-    return find_places().source(LESSON).with_suffix(".ipynb")
+    return find_places().source_path(LESSON).with_suffix(".ipynb")
 
 
 class _Watch:

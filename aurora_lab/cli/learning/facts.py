@@ -1,4 +1,4 @@
-"""`facts`: shows the sources of what lessons say."""
+"""`load_facts`: shows the sources of what lessons say."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import click
 
 from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.typed import say
-from aurora_lab.course.facts import Fact, Facts, UnknownFactError, facts
+from aurora_lab.course.facts import Fact, FactTable, UnknownFactError, load_facts
 
 SHOWN = 20
 WIDTH = 100
@@ -28,25 +28,25 @@ def facts_command(words: tuple[str, ...], older_than: datetime | None) -> None:
 
     Without words it lists the sections.
     """
-    table = facts()
+    table = load_facts()
     if older_than is not None:
         _old(table, " ".join(words), f"{older_than:%Y-%m-%d}")
     elif not words:
         _sections(table)
     elif len(words) == 1 and words[0].strip("[]").replace(".", "").isdigit():
         try:
-            click.echo(repr(table.get(words[0]).card(table.keys)))
+            click.echo(repr(table.get(words[0]).to_card(table.abbreviations)))
         except UnknownFactError as error:
             raise CommandError(str(error)) from error
     else:
         _found(table, " ".join(words))
 
 
-def _old(table: Facts, words: str, day: str) -> None:
+def _old(table: FactTable, words: str, day: str) -> None:
     wanted = {fact.number for fact in table.search(words)}
-    found = [fact for fact in table.older_than(day) if fact.number in wanted]
+    found = [fact for fact in table.checked_before(day) if fact.number in wanted]
     for fact in found:
-        click.echo(f"{fact.checked or 'no date':10} {_short(fact)}")
+        click.echo(f"{fact.last_checked or 'no date':10} {_short(fact)}")
     say(f"{len(found)} of {len(wanted)} were last looked up before {day}.")
 
 
@@ -54,13 +54,13 @@ def _short(fact: Fact) -> str:
     return f"{fact.number:>6}  {textwrap.shorten(fact.text.replace('**', ''), WIDTH, placeholder=' …')}"
 
 
-def _sections(table: Facts) -> None:
-    for section, rows in table.sections().items():
+def _sections(table: FactTable) -> None:
+    for section, rows in table.by_section().items():
         click.echo(f"{rows[0].number:>5} to {rows[-1].number:<6} {section}")
     say("One of them: `aurora-lab facts 3.11`. Some of them: `aurora-lab facts reader endpoint`.")
 
 
-def _found(table: Facts, words: str) -> None:
+def _found(table: FactTable, words: str) -> None:
     found = table.search(words)
     if not found:
         raise CommandError(f"No fact has all of these words: {words}. Try fewer.")

@@ -15,37 +15,37 @@ from aurora_lab.cli import context
 from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.learning.jupyter import Session
 from aurora_lab.course import checkpoint, notebooks
-from aurora_lab.course.alone import Alone, alone
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.places import Places
-from aurora_lab.course.plaintext import Runner
+from aurora_lab.course.kernel_runner import KernelRunner
+from aurora_lab.course.places import CoursePaths
+from aurora_lab.course.standalone_exercise import StandaloneExercise, build_standalone_exercise
 from aurora_lab.emulator.runtime.timeouts import StallTimeout, load_factor
 
 CELL_SECONDS = 120.0
 READY_SECONDS = 60.0
 
 
-def write(places: Places, exercise: str, folder: Path) -> tuple[str, Alone]:
+def write(places: CoursePaths, exercise: str, folder: Path) -> tuple[str, StandaloneExercise]:
     """Put the exercise's notebook into the learner's folder; one that's there stays. Returns its name."""
     from IPython.core.inputtransformer2 import TransformerManager  # noqa: PLC0415 - takes its time
 
-    found = alone(places, exercise, TransformerManager().transform_cell)  # type: ignore[no-untyped-call]
+    found = build_standalone_exercise(places, exercise, TransformerManager().transform_cell)  # type: ignore[no-untyped-call]
     name = f"{exercise}.ipynb"
     if not (folder / name).exists():
         (folder / name).write_text(notebooks.dumps(found.notebook), encoding="utf-8")
     return name, found
 
 
-def clear_region(places: Places, exercise: str, folder: Path, yes: bool) -> None:
+def clear_region(places: CoursePaths, exercise: str, folder: Path, yes: bool) -> None:
     """Remove the region's clusters, after a question, and make what the lesson starts from. Raises CommandError."""
-    rds, dsql = checkpoint.clients()
-    if there := checkpoint.clusters(rds) + checkpoint.dsql_clusters(dsql):
+    rds, dsql = checkpoint.create_clients()
+    if there := checkpoint.list_cluster_ids(rds) + checkpoint.list_dsql_cluster_ids(dsql):
         what = f"the cluster{'s' if len(there) > 1 else ''} {', '.join(there)}, with all data,"
         context.agree(f"Remove {what} from the region?", f"This would remove {what} from the region.", yes)
-    for remove, client in ((checkpoint.remove_clusters, rds), (checkpoint.remove_dsql_clusters, dsql)):
+    for remove, client in ((checkpoint.delete_clusters, rds), (checkpoint.delete_dsql_clusters, dsql)):
         remove(client, _say)
-    lesson = load_lesson(places.check_file(exercise.partition(".")[0]))
-    checkpoint.begin(lesson, Runner(folder, os.environ, lesson.id, lambda _text: None))
+    lesson = load_lesson(places.checks_path(exercise.partition(".")[0]))
+    checkpoint.run_lesson_setup(lesson, KernelRunner(folder, os.environ, lesson.id, lambda _text: None))
 
 
 def prepare_kernel(session: Session, url: str, name: str, code: Sequence[str]) -> None:

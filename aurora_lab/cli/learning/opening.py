@@ -17,8 +17,14 @@ from aurora_lab.cli.learning.jupyter import find_proxy
 from aurora_lab.cli.learning.workspace import Lesson, Workspace, chosen_workspace, find_lesson
 from aurora_lab.cli.options import home_option, region_options, workspace_option
 from aurora_lab.cli.typed import say
-from aurora_lab.course.places import HOME_PAGE, Places, find_places, first_open, read_catalog
-from aurora_lab.course.progress import Progress
+from aurora_lab.course.places import (
+    HOME_PAGE,
+    CoursePaths,
+    find_places,
+    first_unfinished_lesson,
+    read_catalog,
+)
+from aurora_lab.course.progress import ProgressLog
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.runtime.disk import DISK_FULL_ERRNOS
 from aurora_lab.emulator.runtime.environment import Audience, jupyter_environment, replace_environment
@@ -62,7 +68,7 @@ def open_command(
     home = context.home()
     session = enter_session(home, folder)
     # Who has begun is welcomed by the page that says how to go on.
-    at_home = lesson is None and Progress(home).done()
+    at_home = lesson is None and ProgressLog(home).solved_exercises()
     notebook = HOME_PAGE if at_home else chosen.name if chosen else None
     browser = not no_browser and jupyter.wants_browser(os.environ)
 
@@ -76,7 +82,7 @@ def open_command(
 
         name, found = one_exercise.write(places, exercise, folder)
         one_exercise.clear_region(places, exercise, folder, yes)
-        return info.region, name, found.before
+        return info.region, name, found.setup
 
     if port is None and (running := session.running()) is not None:
         _, notebook, code = start()
@@ -129,19 +135,19 @@ def _show(address: str, browser: bool) -> None:
         click.launch(address)
 
 
-def _write_home_page(home: Home, places: Places, folder: Path, *, hide_answers: bool = False) -> str:
+def _write_home_page(home: Home, places: CoursePaths, folder: Path, *, hide_answers: bool = False) -> str:
     """Write the page for those who come back. Returns how many questions are due, in words."""
-    if not Progress(home).done():
+    if not ProgressLog(home).solved_exercises():
         return ""
     # Late: it needs what JupyterLab has loaded by now.
-    from aurora_lab.course import review  # noqa: PLC0415
+    from aurora_lab.course import home_page  # noqa: PLC0415
 
     with suppress(
         OSError
     ):  # a folder that can't be written is said elsewhere, and a lesson opens all the same
-        due = review.write(home, places, folder)
+        due = home_page.write_home_page(home, places, folder)
         if hide_answers:
-            review.hide_answers(folder)
+            home_page.clear_review_outputs(folder)
         return due
     return ""
 
@@ -158,7 +164,9 @@ def choose_lesson(course: Path, wanted: str | None) -> Lesson | None:
     """The named lesson, or the first that isn't done. Raises CommandError."""
     if wanted is not None:
         return find_lesson(course, wanted)
-    entry = first_open(read_catalog(course), Progress(context.home()).done().keys())
+    entry = first_unfinished_lesson(
+        read_catalog(course), ProgressLog(context.home()).solved_exercises().keys()
+    )
     return find_lesson(course, entry.number) if entry else None
 
 

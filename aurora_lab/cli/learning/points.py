@@ -16,14 +16,20 @@ from aurora_lab.cli.learning.watching import show
 from aurora_lab.cli.learning.workspace import chosen_workspace, find_lesson, list_lessons
 from aurora_lab.cli.options import home_option, workspace_option
 from aurora_lab.course import notebooks
-from aurora_lab.course.answers import changed_cells, lesson_of, night_of, restore, stored_output
-from aurora_lab.course.cards import Card, Mood
+from aurora_lab.course.answers import changed_given_cells, merge_answers, read_stored_output
+from aurora_lab.course.cards import Card, Status
+from aurora_lab.course.cell_matching import detect_lesson, read_shift_seed
 from aurora_lab.course.exercises import Exercise, load_lesson
 from aurora_lab.course.notebooks import Notebook, NotebookError
-from aurora_lab.course.own_words import MARK, file_name, key_in, own_words
-from aurora_lab.course.places import Places, find_places
-from aurora_lab.course.plaintext import to_notebook
-from aurora_lab.course.progress import Progress
+from aurora_lab.course.own_words import (
+    VARIANT_METADATA_KEY,
+    build_word_substitution,
+    parse_submission_key,
+    submission_file_name,
+)
+from aurora_lab.course.places import CoursePaths, find_places
+from aurora_lab.course.plaintext import text_to_notebook
+from aurora_lab.course.progress import ProgressLog
 from aurora_lab.emulator.client.cleanup import clean_up_orphans
 from aurora_lab.emulator.runtime import ownership
 from aurora_lab.grader.confinement import SandboxError
@@ -79,7 +85,7 @@ def points_command(*, notebook: str | None, html: bool, workspace: Path | None) 
     places = find_places()
     path = _find(notebook, chosen_workspace(workspace), places)
     try:
-        cards = cards_for(path, places, Progress(context.home()).done())
+        cards = cards_for(path, places, ProgressLog(context.home()).solved_exercises())
     except (NotebookError, SandboxError) as error:
         raise CommandError(str(error)) from error
     except PartlyGradedError as error:
@@ -90,13 +96,13 @@ def points_command(*, notebook: str | None, html: bool, workspace: Path | None) 
 
 def _print(cards: Sequence[Card], *, html: bool) -> None:
     if html:  # a page is read from its top, so the sum comes first
-        click.echo("\n".join(card.bundle()["text/html"] for card in (cards[-1], *cards[:-1])))
+        click.echo("\n".join(card.mime_bundle()["text/html"] for card in (cards[-1], *cards[:-1])))
     else:
         for card in cards:
             show(card)
 
 
-def _find(wanted: str | None, folder: Path, places: Places) -> Path:
+def _find(wanted: str | None, folder: Path, places: CoursePaths) -> Path:
     """The file that was named, or the learner's notebook of a lesson. Raises CommandError."""
     if wanted is not None:
         if found := next((path for path in (Path(wanted), folder / wanted) if path.is_file()), None):
@@ -114,27 +120,27 @@ def _find(wanted: str | None, folder: Path, places: Places) -> Path:
     return max(there, key=lambda path: path.stat().st_mtime_ns)
 
 
-def cards_for(path: Path, places: Places, solved: Collection[str]) -> list[Card]:
+def cards_for(path: Path, places: CoursePaths, solved: Collection[str]) -> list[Card]:
     """A card for each exercise, and one for the sum. `solved` is the learner's own progress.
 
     Raises CommandError, CourseError, NotebookError, PartlyGradedError, SandboxError.
     """
     notebook = _read(path)
-    if night_of(notebook) is not None:
+    if read_shift_seed(notebook) is not None:
         results = _grade(path, notebook, "night.ipynb", OPTIONS)
         return _with_sum(
             [_card(each, green=False, changed=()) for each in results], _sum(path, results), results
         )
-    if not (number := lesson_of(notebook, path.name)):
+    if not (number := detect_lesson(notebook, path.name)):
         raise CommandError(f"{path.name} is not the notebook of a lesson. Name one that is, or its number.")
     handed_out, copy = _handed_out(notebook, number, places)
-    exercises = load_lesson(places.check_file(number)).exercises
+    exercises = load_lesson(places.checks_path(number)).exercises
     answered = _answered(notebook, handed_out)
     graded: dict[str, Result] = {}
     if answered:
         options = replace(OPTIONS, lesson=number, until=answered[-1])
         graded = {each.exercise: each for each in _grade(path, notebook, copy, options)}
-    green, changed = {*solved, *_shown_as_passed(notebook)}, changed_cells(notebook, handed_out)
+    green, changed = {*solved, *_shown_as_passed(notebook)}, changed_given_cells(notebook, handed_out)
     cards, above = [], []
     for name, exercise in exercises.items():
         above += [source for source, follows in changed.items() if follows == name]
@@ -151,26 +157,30 @@ def _with_sum(cards: list[Card], total: Card, results: Sequence[Result]) -> list
     """Raises PartlyGradedError if there is no sum."""
     if failed := [each.exercise for each in results if each.error]:
         title = f"Not graded: the grader has failed on {', '.join(failed)}."
-        raise PartlyGradedError([*cards, Card(Mood.NOTE, title, (("", TRY_AGAIN),))])
+        raise PartlyGradedError([*cards, Card(Status.INFO, title, (("", TRY_AGAIN),))])
     return [*cards, total]
 
 
 def _read(path: Path) -> Notebook:
     """Raises NotebookError."""
     if path.suffix == ".py":
-        return to_notebook(path.read_text(encoding="utf-8-sig", errors="replace"))
+        return text_to_notebook(path.read_text(encoding="utf-8-sig", errors="replace"))
     return notebooks.read(path)
 
 
-def _handed_out(notebook: Notebook, number: str, places: Places) -> tuple[Notebook, str]:
+def _handed_out(notebook: Notebook, number: str, places: CoursePaths) -> tuple[Notebook, str]:
     """The lesson as this learner got it, and the name that tells a grader so. Raises CourseError, NotebookError."""
-    lesson = notebooks.read(places.lesson(number))
-    name = file_name(number, str(notebook.metadata.get(MARK)))
-    key = key_in(Path(name))
+    lesson = notebooks.read(places.notebook_path(number))
+    name = submission_file_name(number, str(notebook.metadata.get(VARIANT_METADATA_KEY)))
+    key = parse_submission_key(Path(name))
     # A course with words of the learner's own has them in its lessons already.
-    if key is None or key != notebook.metadata.get(MARK) or lesson.metadata.get(MARK):
-        return lesson, file_name(number, "")
-    change = own_words(places.checks, number, key)
+    if (
+        key is None
+        or key != notebook.metadata.get(VARIANT_METADATA_KEY)
+        or lesson.metadata.get(VARIANT_METADATA_KEY)
+    ):
+        return lesson, submission_file_name(number, "")
+    change = build_word_substitution(places.checks, number, key)
     for cell in lesson.cells:
         cell.source = change(cell.source)
     return lesson, name
@@ -180,15 +190,17 @@ def _answered(notebook: Notebook, handed_out: Notebook) -> list[str]:
     """The exercises for which the learner has written something, in the lesson's order."""
     return [
         theirs.exercise
-        for theirs, bare in zip(restore(notebook, handed_out), restore(handed_out, handed_out), strict=True)
+        for theirs, bare in zip(
+            merge_answers(notebook, handed_out), merge_answers(handed_out, handed_out), strict=True
+        )
         if theirs.is_answered(bare.answer)
     ]
 
 
 def _shown_as_passed(notebook: Notebook) -> Iterator[str]:
     for cell in notebook.cells:
-        mark = notebooks.mark(cell)
-        if mark.get("role") == "check" and stored_output(cell).startswith(Mood.PASS.value[0]):
+        mark = notebooks.cell_mark(cell)
+        if mark.get("role") == "check" and read_stored_output(cell).startswith(Status.PASS.value[0]):
             yield mark.get("exercise", "")
 
 
@@ -210,12 +222,12 @@ def _grade(path: Path, notebook: Notebook, name: str, options: Options) -> list[
 
 def _card(result: Result, *, green: bool, changed: Collection[str]) -> Card:
     if result.error:
-        return Card(Mood.NOTE, f"{title_of(result)}: not graded", (("Why", result.error),))
+        return Card(Status.INFO, f"{title_of(result)}: not graded", (("Why", result.error),))
     title = f"{title_of(result)}: {_points(result.points, result.of)}"
     if not result.answered:
-        return Card(Mood.OPEN, title, (("", result.seen),))
+        return Card(Status.PENDING, title, (("", result.seen),))
     if result.passed:
-        return Card(Mood.PASS, title, passed=True)
+        return Card(Status.PASS, title, passed=True)
     rows = [("Seen", result.seen), ("Expected", result.expected), ("Why", result.explanation)]
     rows += [
         ("Error", f"In {failure}" if failure.startswith("the ") else failure)
@@ -223,15 +235,15 @@ def _card(result: Result, *, green: bool, changed: Collection[str]) -> Card:
     ]
     if green and result.name != BY_CHECKPOINT:
         rows += [("But", ONLY_AT_HOME), *_changes(changed)]
-    return Card(Mood.FAIL, title, tuple(row for row in rows if row[1]))
+    return Card(Status.FAIL, title, tuple(row for row in rows if row[1]))
 
 
 def _unanswered(exercise: Exercise, *, green: bool, changed: Collection[str]) -> Card:
     extra = " (extra)" if exercise.id in extras_of(exercise.lesson) else ""
     title = f"{exercise.id} {exercise.title}{extra}: no answer in the notebook"
     if not green:
-        return Card(Mood.OPEN, title)
-    return Card(Mood.FAIL, title, (("But", NOT_IN_THE_NOTEBOOK), *_changes(changed)))
+        return Card(Status.PENDING, title)
+    return Card(Status.FAIL, title, (("But", NOT_IN_THE_NOTEBOOK), *_changes(changed)))
 
 
 def _changes(changed: Collection[str]) -> list[tuple[str, str]]:
@@ -257,7 +269,7 @@ def _sum(
     total = _points(sum(earned.values()), sum(worth.values()))
     title = f"{harmless(path.name)} would get {total}{breakdown(lesson, earned, worth)}."
     is_done = all(earned.get(name, 0) == worth[name] for name in worth.keys() - extras_of(lesson))
-    return Card(Mood.PASS if is_done and not mismatch else Mood.NOTE, title, tuple(rows))
+    return Card(Status.PASS if is_done and not mismatch else Status.INFO, title, tuple(rows))
 
 
 def _points(earned: int, of: int) -> str:

@@ -10,11 +10,11 @@ import click
 from aurora_lab.cli import context
 from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.options import home_option
-from aurora_lab.course.cards import WIDTH, Card
+from aurora_lab.course.cards import TEXT_WIDTH, Card
 from aurora_lab.course.places import find_places, read_catalog
-from aurora_lab.course.progress import Progress, progress_card
-from aurora_lab.course.review import ask
-from aurora_lab.course.shift.record import lately, marks
+from aurora_lab.course.progress import ProgressLog, progress_card
+from aurora_lab.course.review_prompt import ask_due_questions
+from aurora_lab.course.shift.record import income_sparkline, load_recent_shift
 from aurora_lab.emulator.controlplane.home import Home
 
 
@@ -31,7 +31,7 @@ def progress_command(learners: Path | None) -> None:
     if learners is not None:
         show_class(learners.expanduser())
         return
-    progress = Progress(context.home())
+    progress = ProgressLog(context.home())
     click.echo(repr(progress_card(read_catalog(find_places().lessons), progress)))
     click.echo(f"Kept in {progress.path}.", err=True)
 
@@ -45,13 +45,13 @@ def show_class(folder: Path) -> None:
         raise CommandError(
             f"There is no learner's region in {folder}: none is called {folder / '*' / 'region'}."
         )
-    nights = {name: found for name, home in homes.items() if (found := lately(Home(home)))}
+    nights = {name: found for name, home in homes.items() if (found := load_recent_shift(Home(home)))}
     head = ["learner", "solved", "last", "at", *(["night on call, by the minute"] if nights else [])]
     table = Table(*head, box=None, pad_edge=False)
     for name, home in homes.items():
-        done = Progress(Home(home)).done()
+        done = ProgressLog(Home(home)).solved_exercises()
         last, at = list(done.items())[-1] if done else ("", "")
-        night = [marks(nights[name].income)] if name in nights else []
+        night = [income_sparkline(nights[name].income)] if name in nights else []
         table.add_row(name, str(len(done)), last, _clock(at), *night)
     context.console().print(table)
 
@@ -93,8 +93,8 @@ def review_command() -> None:
     def say(shown: Card | str) -> None:
         if isinstance(shown, str):
             text = Markdown(shown, code_theme="bw")
-            console.print(text, soft_wrap=False, width=min(console.width, WIDTH))
+            console.print(text, soft_wrap=False, width=min(console.width, TEXT_WIDTH))
         else:
             click.echo(f"{shown!r}\n")
 
-    ask(find_places(), context.home(), say, hear)
+    ask_due_questions(find_places(), context.home(), say, hear)

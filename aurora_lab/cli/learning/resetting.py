@@ -18,8 +18,9 @@ from aurora_lab.cli.learning.opening import open_workspace
 from aurora_lab.cli.learning.workspace import Lesson, Workspace, chosen_workspace, find_lesson
 from aurora_lab.cli.options import home_option, region_options, workspace_option
 from aurora_lab.cli.typed import say
+from aurora_lab.course.lesson_record import LessonRecord
 from aurora_lab.course.places import find_places
-from aurora_lab.course.progress import PROGRESS, LessonRecord, Progress
+from aurora_lab.course.progress import PROGRESS, ProgressLog
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.controlplane.orphans import stop_orphans
@@ -45,18 +46,18 @@ def reset_command(lesson: str | None, yes: bool, workspace: Path | None) -> None
 
 def reset_lesson(lesson: Lesson, workspace: Workspace) -> None:
     """Begin a lesson anew: its notebook, and what was noted of it. Both are kept. Raises OSError."""
-    from aurora_lab.course import review  # noqa: PLC0415 - it takes its time, and the region's reset needs none
+    from aurora_lab.course import home_page  # noqa: PLC0415 - it takes its time, and the region's reset needs none
 
     now = datetime.now().astimezone()
     backup = workspace.reset(lesson, now)
     if backup is not None:
         click.echo(f"Your notebook is kept as {backup}.")
     home = context.home()
-    record = LessonRecord(home, lesson.number).set_aside(f"{now:%Y-%m-%d-%H%M%S}")
+    record = LessonRecord(home, lesson.number).archive(f"{now:%Y-%m-%d-%H%M%S}")
     if record is not None:
         click.echo(f"Your predictions and hints are kept as {record}.")
-    Progress(home).begin_anew(lesson.number)
-    review.renew(home, workspace.folder)
+    ProgressLog(home).reset_lesson(lesson.number)
+    home_page.refresh_home_page(home, workspace.folder)
     click.echo(f"{workspace.folder / lesson.name} is as new.")
 
 
@@ -130,35 +131,37 @@ def checkpoint_command(
     """
     from aurora_lab.course import checkpoint, notebooks  # noqa: PLC0415 - boto3 takes its time
     from aurora_lab.course.exercises import load_lesson  # noqa: PLC0415
-    from aurora_lab.course.plaintext import Runner  # noqa: PLC0415
+    from aurora_lab.course.kernel_runner import KernelRunner  # noqa: PLC0415
 
     places = find_places()
     exercise = lesson if re.fullmatch(r"\d\d?\.\d+", lesson) else ""
     chosen = find_lesson(places.lessons, lesson.partition(".")[0] if exercise else lesson)
-    solved = checkpoint.solved_until(places, exercise.zfill(len("05.6"))) if exercise else []
-    begun = load_lesson(places.check_file(chosen.number))
+    solved = checkpoint.solved_cells_before(places, exercise.zfill(len("05.6"))) if exercise else []
+    begun = load_lesson(places.checks_path(chosen.number))
     home = context.home()
     context.lead_here(home, context.start(home, runtime, scale))
-    rds, dsql = checkpoint.clients()
-    if clusters := checkpoint.clusters(rds) + checkpoint.dsql_clusters(dsql):
+    rds, dsql = checkpoint.create_clients()
+    if clusters := checkpoint.list_cluster_ids(rds) + checkpoint.list_dsql_cluster_ids(dsql):
         what = f"the cluster{'s' if len(clusters) > 1 else ''} {', '.join(clusters)}, with all data,"
         context.agree(f"Remove {what} from the region?", f"This would remove {what} from the region.", yes)
-    for remove, service in ((checkpoint.remove_clusters, rds), (checkpoint.remove_dsql_clusters, dsql)):
+    for remove, service in ((checkpoint.delete_clusters, rds), (checkpoint.delete_dsql_clusters, dsql)):
         remove(service, lambda sentence: click.echo(sentence, err=True))
     mine = open_workspace(workspace, places.lessons)
-    if begun.begin:
+    if begun.setup_cell:
         click.echo(f"Making what lesson {chosen.number} starts from ...", err=True)
-    runner = Runner(mine.folder, os.environ, chosen.number, lambda text: click.echo(text, nl=False, err=True))
-    checkpoint.begin(begun, runner)
+    runner = KernelRunner(
+        mine.folder, os.environ, chosen.number, lambda text: click.echo(text, nl=False, err=True)
+    )
+    checkpoint.run_lesson_setup(begun, runner)
     if exercise:
-        quiet = Runner(mine.folder, os.environ, chosen.number, lambda _text: None)
-        checkpoint.run_until(solved, quiet, lambda sentence: click.echo(sentence, err=True))
-        for name in {notebooks.mark(cell).get("exercise", "") for cell in solved} - {""}:
+        quiet = KernelRunner(mine.folder, os.environ, chosen.number, lambda _text: None)
+        checkpoint.run_solved_cells(solved, quiet, lambda sentence: click.echo(sentence, err=True))
+        for name in {notebooks.cell_mark(cell).get("exercise", "") for cell in solved} - {""}:
             # `lab.resume()` goes as far as there are entries.
-            LessonRecord(home, chosen.number).answer(name, {})
-    _fill_in(mine, chosen, solved, Progress(home).done().keys())
+            LessonRecord(home, chosen.number).record_evidence(name, {})
+    _fill_in(mine, chosen, solved, ProgressLog(home).solved_exercises().keys())
     click.echo(f"The region is where {exercise or f'lesson {chosen.number}'} begins.")
-    click.echo(f"A notebook that is open: {checkpoint.reload_first(exercise)}")
+    click.echo(f"A notebook that is open: {checkpoint.reload_instructions(exercise)}")
     if exercise:
         click.echo("Answers that were filled in for you earn no points when graded, unless you change them.")
 
@@ -172,11 +175,11 @@ def _fill_in(workspace: Workspace, lesson: Lesson, cells: list[Notebook], solved
 
     path, now = workspace.folder / lesson.name, datetime.now().astimezone()
     try:
-        filled = checkpoint.fill_in(path, lesson.path, cells, solved)
+        filled = checkpoint.fill_in_solutions(path, lesson.path, cells, solved)
         backup = workspace.keep(path, now) if filled else None
     except notebooks.NotebookError:
         backup = workspace.reset(lesson, now)
-        filled = checkpoint.fill_in(path, lesson.path, cells, solved)
+        filled = checkpoint.fill_in_solutions(path, lesson.path, cells, solved)
     if filled:
         path.write_text(filled, encoding="utf-8")
     if backup is not None:

@@ -20,16 +20,23 @@ from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.learning.workspace import default_workspace
 from aurora_lab.cli.options import home_option
 from aurora_lab.cli.typed import as_typed, say
-from aurora_lab.course import notebooks, review
-from aurora_lab.course.own_words import MARK, key_of_course, own_night
+from aurora_lab.course import home_page, notebooks
+from aurora_lab.course.own_words import VARIANT_METADATA_KEY, derive_shift_seed, read_course_key
 from aurora_lab.course.places import find_places
-from aurora_lab.course.shift.cures import exports
-from aurora_lab.course.shift.duty import Duty, Planned, plan, plan_again
 from aurora_lab.course.shift.incidents import CAUSES
-from aurora_lab.course.shift.notebook import CALLS, hand_in, login_of
-from aurora_lab.course.shift.page import page
-from aurora_lab.course.shift.record import NONE, Night, Outcome, last_night, lately
-from aurora_lab.course.shift.shop import CLUSTER, DATABASE, PROGRAMS, Shop, new_cluster
+from aurora_lab.course.shift.planning import PlannedIncident, plan_replay, plan_shift
+from aurora_lab.course.shift.record import (
+    NO_SHIFT_MESSAGE,
+    Outcome,
+    ShiftRecord,
+    load_recent_shift,
+    require_last_shift,
+)
+from aurora_lab.course.shift.remedies import shell_exports
+from aurora_lab.course.shift.report import render_shift_report
+from aurora_lab.course.shift.runner import ShiftRunner
+from aurora_lab.course.shift.shop import CLUSTER, DATABASE, PROGRAMS, Shop, recreate_cluster
+from aurora_lab.course.shift.submission import INCIDENT_COUNT, build_submission_notebook, format_login_kwargs
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.testing.cluster import ProgramCluster
 
@@ -73,60 +80,64 @@ def shift_command(*, seed: int | None, minutes: float, file: Path | None, last: 
     The notebook beside it is for those whose night is graded.
     """
     home = context.home()
-    key = key_of_course(find_places().lessons)
+    key = read_course_key(find_places().lessons)
     if last and missed:
         raise CommandError("--last prints a page, and --missed plays a night. Choose one of them.")
     if last:
-        _show(_page(last_night(home), key))
+        _show(_page(require_last_shift(home), key))
         return
     if seed is None:
-        seed = own_night(key) if key and not missed else random.SystemRandom().randrange(1 << 16)
-    planned = _missed(home, seed) if missed else plan(seed)
+        seed = derive_shift_seed(key) if key and not missed else random.SystemRandom().randrange(1 << 16)
+    planned = _missed(home, seed) if missed else plan_shift(seed)
     context.lead_here(home, context.start(home, "auto", None))
     file = file or Path(f"shift-{datetime.now(UTC):%Y-%m-%d-%H%M}.md")
     with context.console(error=True).status("opening the pizzeria"):
-        cluster = new_cluster(home)
+        cluster = recreate_cluster(home)
         os.environ.update(PGPASSWORD=cluster.login.password, PGDATABASE=DATABASE)
         shop = Shop(cluster, seed)
         shop.open()
     # A grader knows a night by its seed alone.
-    handed_in = None if missed else ToHandIn(file.with_suffix(".ipynb"), seed, login_of(cluster), key)
+    handed_in = (
+        None if missed else ToHandIn(file.with_suffix(".ipynb"), seed, format_login_kwargs(cluster), key)
+    )
     _introduce(cluster)
     if handed_in:
         _wrapped(f"If your night will be graded, put what helps into {handed_in.path}, now or afterwards.\n")
-    duty = Duty(shop, seed, minutes * len(planned) / CALLS, _wrapped, Typed(sys.stdin.fileno()))
+    duty = ShiftRunner(
+        shop, seed, minutes * len(planned) / INCIDENT_COUNT, _wrapped, Typed(sys.stdin.fileno())
+    )
     try:
         duty.run(planned, again=missed)
     except KeyboardInterrupt:
         click.echo("\nThe night was cut short.")
     finally:  # whatever has happened, there's a page; it comes first, since whoever ends this may not wait
         try:
-            night = last_night(home)
+            night = require_last_shift(home)
             text = _page(night, key)
             file.write_text(text, encoding="utf-8")
             if handed_in:
                 handed_in.fill_in(night)
-            review.renew(home, default_workspace())
+            home_page.refresh_home_page(home, default_workspace())
         finally:
             shop.close()
         click.echo()
         _show(text)
-        stays = "" if shop.closed() else f" The cluster {CLUSTER} stays until the next shift."
+        stays = "" if shop.outage_reason() else f" The cluster {CLUSTER} stays until the next shift."
         click.echo(f"This page is in {file}.{stays}")
 
 
-def _missed(home: Home, seed: int) -> list[Planned]:
+def _missed(home: Home, seed: int) -> list[PlannedIncident]:
     """Raises CommandError if there is nothing to play again."""
-    night = lately(home)
-    if night is None or not night.missed():
-        why = "You missed nothing in your last shift." if night and night.outcomes else NONE
+    night = load_recent_shift(home)
+    if night is None or not night.missed_incidents():
+        why = "You missed nothing in your last shift." if night and night.outcomes else NO_SHIFT_MESSAGE
         raise CommandError(f"{why} `aurora-lab shift` plays a new night.")
-    return plan_again(night, seed)
+    return plan_replay(night, seed)
 
 
-def _page(night: Night, key: str) -> str:
+def _page(night: ShiftRecord, key: str) -> str:
     """`key` is that of the learner's own course; it may be empty."""
-    return as_typed(page(night, is_graded=bool(key) and night.seed == own_night(key)))
+    return as_typed(render_shift_report(night, is_graded=bool(key) and night.seed == derive_shift_seed(key)))
 
 
 def _wrapped(text: str) -> None:
@@ -154,7 +165,7 @@ def _show(text: str) -> None:
 def _introduce(cluster: ProgramCluster) -> None:
     say("The pizzeria is open. In another terminal, these lines lead psql and the AWS CLI to it:\n")
     say('    eval "$(aurora-lab env)"')
-    click.echo("".join(f"    {line}\n" for line in exports(cluster)))
+    click.echo("".join(f"    {line}\n" for line in shell_exports(cluster)))
     _wrapped(
         "When the phone rings, fix it there, and type here which program is behind it, and what is wrong:\n"
     )
@@ -178,15 +189,15 @@ class ToHandIn:
         if not path.exists():
             path.write_text(self._empty, encoding="utf-8")
 
-    def fill_in(self, night: Night) -> None:
+    def fill_in(self, night: ShiftRecord) -> None:
         """Write the calls and the causes into it, if nobody has worked in it."""
         if self.path.exists() and self.path.read_text(encoding="utf-8") == self._empty:
             self.path.write_text(self._made(night.outcomes), encoding="utf-8")
 
     def _made(self, outcomes: Sequence[Outcome] = ()) -> str:
-        made = hand_in(self._seed, self._login, outcomes)
+        made = build_submission_notebook(self._seed, self._login, outcomes)
         if self._key:
-            made.metadata[MARK] = self._key
+            made.metadata[VARIANT_METADATA_KEY] = self._key
         return notebooks.dumps(made)
 
 

@@ -16,15 +16,15 @@ from aurora_lab.cli.keys import EndOfInputError, single_keys
 from aurora_lab.cli.learning.opening import choose_lesson, open_workspace
 from aurora_lab.cli.learning.workspace import Lesson, Workspace
 from aurora_lab.cli.options import home_option, region_options, workspace_option
-from aurora_lab.course.cards import Card, Mood
-from aurora_lab.course.places import Places, find_places
+from aurora_lab.course.cards import Card, Status
+from aurora_lab.course.places import CoursePaths, find_places
 
 if TYPE_CHECKING:
-    from aurora_lab.course.loop import Loop
+    from aurora_lab.course.watch_loop import WatchLoop
 
 POLL_SECONDS = 0.15
 """How often to look for a save."""
-COLORS = {Mood.PASS: "green", Mood.FAIL: "red", Mood.NOTE: "blue", Mood.OPEN: None}
+COLORS = {Status.PASS: "green", Status.FAIL: "red", Status.INFO: "blue", Status.PENDING: None}
 
 
 @click.command("watch")
@@ -54,40 +54,45 @@ def watch_command(
     _watch(places, chosen, mine, text)
 
 
-def _watch(places: Places, lesson: Lesson, mine: Workspace, text: bool) -> None:
+def _watch(places: CoursePaths, lesson: Lesson, mine: Workspace, text: bool) -> None:
     # Imported after the region's start, since they take a while.
     from aurora_lab.course import notebooks  # noqa: PLC0415
-    from aurora_lab.course.checker import Checker, CheckerGoneError  # noqa: PLC0415
-    from aurora_lab.course.loop import Follower, Loop, OutsideLab, Tools  # noqa: PLC0415
-    from aurora_lab.course.plaintext import Runner, to_text  # noqa: PLC0415
-    from aurora_lab.course.progress import LessonRecord, Progress  # noqa: PLC0415
-    from aurora_lab.course.source import read_source, solution  # noqa: PLC0415
+    from aurora_lab.course.checker import CheckerClient, CheckerUnavailableError  # noqa: PLC0415
+    from aurora_lab.course.file_watcher import LessonFileWatcher  # noqa: PLC0415
+    from aurora_lab.course.kernel_runner import KernelRunner  # noqa: PLC0415
+    from aurora_lab.course.lesson_record import LessonRecord  # noqa: PLC0415
+    from aurora_lab.course.lesson_source import find_solution, read_source  # noqa: PLC0415
+    from aurora_lab.course.plaintext import notebook_to_text  # noqa: PLC0415
+    from aurora_lab.course.progress import ProgressLog  # noqa: PLC0415
+    from aurora_lab.course.watch_loop import TerminalLab, WatchContext, WatchLoop  # noqa: PLC0415
 
     home = context.home()
-    checker = Checker(home)
-    runner = Runner(mine.folder, os.environ, lesson.number, _write) if text else None
+    checker = CheckerClient(home)
+    runner = KernelRunner(mine.folder, os.environ, lesson.number, _write) if text else None
     try:
         path = mine.folder / lesson.name
         if text:
             notebook, path = path, path.with_suffix(".py")
             if not path.exists():
-                path.write_text(to_text(notebooks.read(notebook), lesson.number), encoding="utf-8")
-        tools = Tools(
-            lab=OutsideLab(home, dict, checker, for_hints=lambda _exercise: "[h] shows the next one."),
+                path.write_text(notebook_to_text(notebooks.read(notebook), lesson.number), encoding="utf-8")
+        tools = WatchContext(
+            lab=TerminalLab(home, dict, checker, for_hints=lambda _exercise: "[h] shows the next one."),
             record=LessonRecord(home, lesson.number),
-            progress=Progress(home),
-            follower=Follower(path),
-            handed_out=notebooks.read(lesson.path),
+            progress=ProgressLog(home),
+            watcher=LessonFileWatcher(path),
+            original=notebooks.read(lesson.path),
             runner=runner,
-            solution=lambda exercise: solution(read_source(places.source(lesson.number)), exercise),
-            keep=lambda kept: mine.keep(kept, datetime.now().astimezone()),
-            say=click.echo,
-            show=show,
+            get_solution=lambda exercise: find_solution(
+                read_source(places.source_path(lesson.number)), exercise
+            ),
+            back_up=lambda kept: mine.keep(kept, datetime.now().astimezone()),
+            print_line=click.echo,
+            show_card=show,
         )
-        loop = Loop(lesson.number, tools)
+        loop = WatchLoop(lesson.number, tools)
         click.echo(f"Following {path}")
         _follow(loop)
-    except (CheckerGoneError, notebooks.NotebookError) as error:
+    except (CheckerUnavailableError, notebooks.NotebookError) as error:
         raise CommandError(str(error)) from error
     finally:
         checker.close()
@@ -95,17 +100,17 @@ def _watch(places: Places, lesson: Lesson, mine: Workspace, text: bool) -> None:
             runner.close()
 
 
-def _follow(loop: Loop) -> None:
+def _follow(loop: WatchLoop) -> None:
     """Look for saves and keys until `q`, Ctrl-C, or the end of the terminal."""
-    loop.greet()
+    loop.print_intro()
     with single_keys() as read_key:
         _prompt(loop)
         going = True
         while going:
             try:
                 if key := read_key(POLL_SECONDS):
-                    going = loop.press(key)
-                elif not (loop.tools.follower.saved() and loop.saved()):
+                    going = loop.handle_key(key)
+                elif not (loop.context.watcher.has_changed() and loop.handle_save()):
                     continue
             except (KeyboardInterrupt, EndOfInputError):
                 break
@@ -114,13 +119,13 @@ def _follow(loop: Loop) -> None:
     click.echo("Your files and your region stay as they are.")
 
 
-def _prompt(loop: Loop) -> None:
-    click.echo(click.style(loop.prompt(), dim=True))
+def _prompt(loop: WatchLoop) -> None:
+    click.echo(click.style(loop.format_prompt(), dim=True))
 
 
 def show(card: Card) -> None:
     title, _, rest = repr(card).partition("\n")
-    click.echo(click.style(title, fg=COLORS[card.mood], bold=True))
+    click.echo(click.style(title, fg=COLORS[card.status], bold=True))
     if rest:
         click.echo(rest)
 

@@ -14,15 +14,22 @@ from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.options import F, home_option
 from aurora_lab.cli.typed import say
 from aurora_lab.course.places import find_places
-from aurora_lab.course.real_aws.account import Looked
-from aurora_lab.course.real_aws.cells import ENGINE, RealAws, in_place_of_aws
-from aurora_lab.course.real_aws.free_plan import WHAT_IT_MEANS
-from aurora_lab.course.real_aws.plan import BUDGET, HOURS, Plan, lesson_plan
-from aurora_lab.course.real_aws.preflight import Findings
-from aurora_lab.course.real_aws.removal import SECONDS
-from aurora_lab.course.real_aws.session import REGION, CredentialsError, RealAwsError, real_session
-from aurora_lab.course.real_aws.things import TAG_KEY, TAG_VALUE
-from aurora_lab.models.price_book import PriceBookError, as_toml
+from aurora_lab.course.real_aws.api import ENGINE, RealAws, emulated_account
+from aurora_lab.course.real_aws.errors import CredentialsError, RealAwsError
+from aurora_lab.course.real_aws.free_plan import FREE_PLAN_EXPLANATION
+from aurora_lab.course.real_aws.inventory import Inventory
+from aurora_lab.course.real_aws.plan import (
+    DEFAULT_BUDGET_DOLLARS,
+    DEFAULT_EXPIRY_HOURS,
+    LessonPlan,
+    read_notebook_plan,
+)
+from aurora_lab.course.real_aws.preflight import PreflightFindings
+from aurora_lab.course.real_aws.resources import TAG_KEY, TAG_VALUE
+from aurora_lab.course.real_aws.session import PRICE_REGION, open_aws_session
+from aurora_lab.course.real_aws.teardown import TEARDOWN_STALL_SECONDS
+from aurora_lab.models.price_book import PriceBookError
+from aurora_lab.models.price_list import book_to_toml
 
 NO_CREDENTIALS = 3
 """The exit code if there are no credentials that AWS accepts."""
@@ -53,7 +60,7 @@ def account_options(command: F) -> F:
         ),
         click.option(
             "--region",
-            default=REGION,
+            default=PRICE_REGION,
             show_default=True,
             help="The AWS Region. Named here, it is also the only one in which to look for what lessons have made; "
             "otherwise that is all of them.",
@@ -71,10 +78,10 @@ def account_options(command: F) -> F:
 def open_account(asked: Mapping[str, Any], **settings: Any) -> RealAws:
     """The account that the options name. Raises RealAwsError, CommandError."""
     if asked["on_lab"]:
-        return in_place_of_aws(context.info(context.home()), say=say, **settings)
+        return emulated_account(context.info(context.home()), say=say, **settings)
     chosen = click.get_current_context().get_parameter_source("region") is not ParameterSource.DEFAULT
     regions = (asked["region"],) if chosen else None
-    session = real_session(asked["profile"], asked["region"])
+    session = open_aws_session(asked["profile"], asked["region"])
     return RealAws(session, say=say, regions=regions, named_profile=bool(asked["profile"]), **settings)
 
 
@@ -99,22 +106,22 @@ def check_command(**asked: Any) -> None:
     with explained():
         account = open_account(asked)
         _show_account(account, asked)
-        if account.free_plan:
-            click.echo(WHAT_IT_MEANS)
-        elif account.free_plan is None:
+        if account.is_free_plan:
+            click.echo(FREE_PLAN_EXPLANATION)
+        elif account.is_free_plan is None:
             click.echo(
                 "AWS doesn't say whether this account is on its free plan: your user needs the permission "
                 "freetier:GetAccountPlanState for that. On the free plan, Aurora needs express configuration [8.46]."
             )
         for engine in ENGINES:
             click.echo(f"{engine}: version {account.engine_version(engine)} by default today")
-        looked = account.look()
+        looked = account.take_inventory()
         _list(looked)
         if looked.mine:
             say(f"Remove what is yours with `{account.teardown_command_for(looked.mine)}`.")
-        for reminder in account.reminders(looked):
+        for reminder in account.deployment_reminders(looked):
             say(reminder)
-        _report(account.preflight())
+        _report(account.run_preflight())
 
 
 @aws_command.command("plan")
@@ -122,14 +129,14 @@ def check_command(**asked: Any) -> None:
 @click.option(
     "--hours",
     type=click.FloatRange(min=0, min_open=True),
-    default=HOURS,
+    default=DEFAULT_EXPIRY_HOURS,
     show_default=True,
     help="Hours until what is made expires.",
 )
 @click.option(
     "--budget",
     type=click.FloatRange(min=0),
-    default=BUDGET,
+    default=DEFAULT_BUDGET_DOLLARS,
     show_default=True,
     help="Dollars that it may cost until then.",
 )
@@ -141,25 +148,25 @@ def plan_command(lesson: str, hours: float, budget: float, **asked: Any) -> None
     """
     with explained():
         plan = _plan(lesson)
-        for line in plan.sentences(asked["region"], hours):
+        for line in plan.format_lines(asked["region"], hours):
             click.echo(line)
-        for fact in plan.rows():
+        for fact in plan.price_facts():
             click.echo(f"  [{fact.number}] {fact.text.replace('**', '')} ({fact.source}, {fact.date})")
-        plan.check_budget(hours, budget)
+        plan.require_within_budget(hours, budget)
         account = open_account(asked, hours=hours, budget=budget)
         account.begin(plan)
         _show_account(account, asked)
         if account.express:
-            click.echo(WHAT_IT_MEANS)
-            for line in account.price(account.allowed(plan)):
+            click.echo(FREE_PLAN_EXPLANATION)
+            for line in account.describe_price(account.adapt_plan(plan)):
                 click.echo(line)
         click.echo(f"Versions, looked up: {', '.join(_versions(account, plan))}")
         tags = ", ".join(f"{tag['Key']}={tag['Value']}" for tag in account.tags)
         click.echo(f"Tags: {tags}")
-        looked = account.look(plan.lesson)
-        if looked.sentences():
+        looked = account.take_inventory(plan.lesson)
+        if looked.format_lines():
             _list(looked)
-        _report(account.preflight(plan.lesson))
+        _report(account.run_preflight(plan.lesson))
     say(
         "Nothing was created. The optional cells of the lesson create it, and "
         f"`{account.teardown_command(plan.lesson, account.region)}` removes it."
@@ -174,7 +181,7 @@ def prices_command(**asked: Any) -> None:
         raise CommandError("The lab's region has no price list: ask AWS, without --on-lab.")
     with explained():
         try:
-            click.echo(as_toml(open_account(asked).prices()), nl=False)
+            click.echo(book_to_toml(open_account(asked).fetch_price_book()), nl=False)
         except PriceBookError as error:
             raise CommandError(str(error)) from error
 
@@ -186,7 +193,7 @@ def prices_command(**asked: Any) -> None:
 @click.option(
     "--minutes",
     type=click.IntRange(1, 600),
-    default=int(SECONDS / 60),
+    default=int(TEARDOWN_STALL_SECONDS / 60),
     show_default=True,
     help="How long it may take.",
 )
@@ -201,20 +208,20 @@ def teardown_command(lesson: str | None, yes: bool, unnamed: bool, minutes: int,
     with explained():
         account = open_account(asked)
         _show_account(account, asked)
-        looked = account.look(number)
-        if looked.going(unnamed):
+        looked = account.take_inventory(number)
+        if looked.resources_to_delete(unnamed):
             _list(looked)
-            for hint in account.hints(looked, unnamed, number):
+            for hint in account.unowned_resource_hints(looked, unnamed, number):
                 say(hint)
             which = "what is yours and what has nobody's name on it" if unnamed else "what is yours"
             if not yes and not click.confirm(f"Delete {which}, without a snapshot?"):
                 raise CommandError("Nothing was removed, so it is still billed.")
-        account.remove(looked, unnamed, number, minutes * 60)
+        account.remove_resources(looked, unnamed, number, minutes * 60)
 
 
-def _plan(lesson: str) -> Plan:
+def _plan(lesson: str) -> LessonPlan:
     number = _number(lesson)
-    plan = lesson_plan(find_places().lesson(number))
+    plan = read_notebook_plan(find_places().notebook_path(number))
     if plan is None:
         raise CommandError(f"Lesson {number} has no cells for a real AWS account.")
     return plan
@@ -226,19 +233,19 @@ def _number(lesson: str) -> str:
     return lesson.zfill(2)
 
 
-def _versions(account: RealAws, plan: Plan) -> list[str]:
+def _versions(account: RealAws, plan: LessonPlan) -> list[str]:
     engines = {ENGINE if item.product == "Aurora" else "postgres" for item in plan.items}
     return [f"{engine} {account.engine_version(engine)}" for engine in sorted(engines)]
 
 
 def _show_account(account: RealAws, asked: Mapping[str, Any]) -> None:
-    caller = account.caller()
+    caller = account.get_caller_identity()
     where = f"{account.region} of the lab on this machine, not of AWS" if asked["on_lab"] else account.region
     profile = f"; profile {account.profile}" if account.profile else ""
     click.echo(f"Account {caller.account}, as {caller.arn}; Region {where}{profile}")
 
 
-def _report(findings: Findings) -> None:
+def _report(findings: PreflightFindings) -> None:
     """Raises CommandError if the cells would fail."""
     for warning in findings.warnings:
         click.echo(warning)
@@ -248,6 +255,6 @@ def _report(findings: Findings) -> None:
         click.echo("Checked: the network and your permissions allow the cells.")
 
 
-def _list(looked: Looked) -> None:
-    for line in looked.sentences() or [f"Nothing tagged {TAG_KEY}={TAG_VALUE} is there."]:
+def _list(looked: Inventory) -> None:
+    for line in looked.format_lines() or [f"Nothing tagged {TAG_KEY}={TAG_VALUE} is there."]:
         click.echo(line)

@@ -17,21 +17,21 @@ from rich.text import Text
 from aurora_lab.cli import context
 from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.options import home_option
-from aurora_lab.course.views.bill_picture import ios
+from aurora_lab.course.views.bill_picture import format_io_count
 from aurora_lab.models.billing import (
-    MONTH_HOURS,
+    HOURS_PER_MONTH,
     SECTIONS,
     Bill,
-    BreakEven,
-    Line,
+    LineItem,
     bill,
-    bill_database,
     bill_dsql,
-    break_even,
-    shown,
+    bill_rds_instance,
 )
-from aurora_lab.models.plan import FORM, PlanError, read_plan
-from aurora_lab.models.price_book import PriceBook, PriceBookError, price_book, read_book
+from aurora_lab.models.break_even import BreakEven, compute_break_even
+from aurora_lab.models.money import format_money
+from aurora_lab.models.plan import EXAMPLE_PLAN, read_plan
+from aurora_lab.models.plan_table import PlanError
+from aurora_lab.models.price_book import PriceBook, PriceBookError, parse_price_book, price_book
 
 if TYPE_CHECKING:
     from aurora_lab.models.billing import Bill
@@ -79,10 +79,10 @@ def bill_command(
     if plot is not None and plot.suffix.lower() != ".svg":
         raise click.UsageError("--plot draws SVG: name a file that ends in .svg.")
     if example:
-        click.echo(FORM, nl=False)
+        click.echo(EXAMPLE_PLAN, nl=False)
         return
     try:
-        book = read_book(_text(prices), str(prices)) if prices else price_book()
+        book = parse_price_book(_text(prices), str(prices)) if prices else price_book()
         if config is not None:
             _plan(config, book, as_json, plot)
         else:
@@ -98,9 +98,9 @@ def _plan(config: Path, book: PriceBook, as_json: bool, plot: Path | None) -> No
     compared: BreakEven | None = None
     if plan.cluster is not None:
         bills.append(bill(book, plan.cluster, 0, plan.hours))
-        compared = break_even(book, plan.cluster, 0, plan.hours)
+        compared = compute_break_even(book, plan.cluster, 0, plan.hours)
     if plan.database is not None:
-        bills.append(bill_database(book, plan.database, 0, plan.hours))
+        bills.append(bill_rds_instance(book, plan.database, 0, plan.hours))
     if plan.dsql is not None:
         bills.append(bill_dsql(book, plan.dsql, 0, plan.hours))
     _show(bills, compared, as_json, plot, {"plan": plan.name})
@@ -116,13 +116,13 @@ def _cluster(
     home = context.home()
     info = context.info(home)
     # Imported only if there is a region.
-    from aurora_lab.course.views.bill_picture import cluster_bill  # noqa: PLC0415
+    from aurora_lab.course.views.cluster_bill import compute_cluster_bill  # noqa: PLC0415
     from aurora_lab.emulator.client.metering import UnknownClusterError  # noqa: PLC0415
 
     since, last = window
     hours = None if last is None else Fraction(last)
     try:
-        found = cluster_bill(home, cluster, book, since=since, last_hours=hours)
+        found = compute_cluster_bill(home, cluster, book, since=since, last_hours=hours)
     except UnknownClusterError as error:
         raise CommandError(str(error)) from error
     metered = found.metered
@@ -149,9 +149,9 @@ def _show(
             why = (error.strerror or "no reason given").lower()
             raise CommandError(f"{plot} cannot be written ({why}). Name another file.") from error
     if as_json:
-        document = {**about, "bills": [each.document() for each in bills]}
+        document = {**about, "bills": [each.to_json() for each in bills]}
         if compared is not None:
-            document["break_even"] = compared.document()
+            document["break_even"] = compared.to_json()
         click.echo(json.dumps(document, indent=2))
         return
 
@@ -213,14 +213,16 @@ SMALL = Fraction(1)
 def show_bill(bill: Bill, console: Console) -> None:
     """Print a bill: its lines by section, its total, what it lacks."""
     length = float(bill.hours)
-    months = f" ({length / MONTH_HOURS:.3g} of a month of 730 h)" if length >= MONTH_HOURS / 10 else ""
+    months = (
+        f" ({length / HOURS_PER_MONTH:.3g} of a month of 730 h)" if length >= HOURS_PER_MONTH / 10 else ""
+    )
     said = f"{length:,.4g} h{months}" if length >= 10 else f"{length * 60:.1f} min"
     console.print(Text.assemble((bill.title, "bold cyan"), f"  {said}"))
     if bill.lines:
         console.print(_lines(bill, console.width >= WIDE))
         console.print(_sections(bill))
     else:
-        console.print(Text.assemble("  Nothing is billed. Total ", (shown(bill.total), "bold")))
+        console.print(Text.assemble("  Nothing is billed. Total ", (format_money(bill.total), "bold")))
     for missing in bill.not_measured:
         console.print(Text.assemble(("  not measured  ", "yellow"), f"{missing}: not on this bill"))
     for note in bill.notes:
@@ -242,18 +244,19 @@ def show_break_even(found: BreakEven, console: Console) -> None:
     console.print(Text("Standard or I/O-Optimized?", "bold"))
     fine = max(found.standard.total, found.io_optimized.total) < SMALL
     rows = Table.grid(padding=(0, 2))
-    rows.add_row("  Standard", shown(found.standard.total, fine))
-    rows.add_row("  I/O-Optimized", shown(found.io_optimized.total, fine))
+    rows.add_row("  Standard", format_money(found.standard.total, fine))
+    rows.add_row("  I/O-Optimized", format_money(found.io_optimized.total, fine))
     console.print(rows)
     if not found.io_spend:
         console.print("  There is nothing whose price differs.")
         return
-    terms = " + ".join(f"{shown(cost, fine)} {name}" for name, cost in found.terms.items())
+    terms = " + ".join(f"{format_money(cost, fine)} {name}" for name, cost in found.terms.items())
     console.print(
-        f"  I/O-Optimized is dearer by {terms} = {shown(found.io_spend, fine)}, and has no charge for I/O."
+        f"  I/O-Optimized is dearer by {terms} = {format_money(found.io_spend, fine)}, and has no charge for I/O."
     )
     console.print(
-        f"  Both cost the same at {ios(found.ios)} I/Os ({float(found.ios_a_second):,.3g} a second), when I/O is "
+        f"  Both cost the same at {format_io_count(found.ios)} I/Os ({float(found.ios_per_second):,.3g} a "
+        "second), when I/O is "
         f"{float(found.share):.1%} of compute, storage and I/O [8.37]. Most of that: {found.driver}."
     )
     for note in found.io_optimized.notes:
@@ -261,9 +264,9 @@ def show_break_even(found: BreakEven, console: Console) -> None:
             console.print(Text(f"  note  {note}", "dim"))
     if found.standard.not_measured:
         console.print("  Which is cheaper here cannot be said: not everything was measured.")
-    elif found.saved:
-        which = "I/O-Optimized" if found.saved > 0 else "Standard"
-        console.print(f"  Here {which} is cheaper, by {shown(abs(found.saved), fine)}.")
+    elif found.savings:
+        which = "I/O-Optimized" if found.savings > 0 else "Standard"
+        console.print(f"  Here {which} is cheaper, by {format_money(abs(found.savings), fine)}.")
     else:
         console.print("  Here both cost the same.")
 
@@ -274,7 +277,7 @@ def show_comparison(bills: Sequence[Bill], console: Console) -> None:
     rows = Table.grid(padding=(0, 2))
     for each in bills:
         unknown = " and what was not measured" if each.not_measured else ""
-        rows.add_row(f"  {each.title}", bar(each.total / most), shown(each.total) + unknown)
+        rows.add_row(f"  {each.title}", bar(each.total / most), format_money(each.total) + unknown)
     console.print(rows)
 
 
@@ -299,12 +302,12 @@ def _lines(bill: Bill, wide: bool) -> Table:
     for line in bill.lines:
         cells = _cells(line, fine)
         table.add_row(*(cells[name] for name in kept))
-    total = {"what": Text("total", "bold"), "amount": Text(shown(bill.total, fine), "bold")}
+    total = {"what": Text("total", "bold"), "amount": Text(format_money(bill.total, fine), "bold")}
     table.add_row(*(total.get(name, Text()) for name in kept))
     return table
 
 
-def _cells(line: Line, fine: bool) -> dict[str, Text]:
+def _cells(line: LineItem, fine: bool) -> dict[str, Text]:
     many = f" ({len(line.names)} instances)" if len(line.names) > 1 else ""
     cells = {
         "what": line.what + many,
@@ -312,7 +315,7 @@ def _cells(line: Line, fine: bool) -> dict[str, Text]:
         "quantity": _quantity(line.quantity),
         "unit": line.price.unit,
         "price": f"${line.price.price.normalize():f}",
-        "amount": shown(line.cost, fine),
+        "amount": format_money(line.cost, fine),
         "fact": f"[{line.price.fact}]" if line.price.fact else "",
     }
     return {name: Text(said) for name, said in cells.items()}

@@ -17,7 +17,7 @@ from aurora_lab.cli import context
 from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.options import home_option, one_region_option
 from aurora_lab.cli.typed import say
-from aurora_lab.course.surroundings import tools_folder
+from aurora_lab.course.kernel_connection import find_psql_folder
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import endpoint_ip_addresses
 from aurora_lab.emulator.client.environment import EnvironmentChange, activation_change, deactivation_change
@@ -129,11 +129,11 @@ def env_command(shell: str | None, unset: bool) -> None:
     home = context.home()
     shell = shell or detect(ancestors())
     if unset:
-        change = deactivation_change(home, tools_folder(), os.environ)
+        change = deactivation_change(home, find_psql_folder(), os.environ)
     else:
         info = context.info(home)
         configure_shell_clients(home, info, os.environ)
-        change = activation_change(home, info, tools_folder(), os.environ)
+        change = activation_change(home, info, find_psql_folder(), os.environ)
     click.echo(render(change, shell), nl=False)
     if sys.stdout.isatty():
         use = USE[shell].replace("aurora-lab env", "aurora-lab env --unset" if unset else "aurora-lab env")
@@ -189,7 +189,7 @@ def psql_command(
         )
     username = username or str(described["master_username"])
     dbname = dbname or str(described.get("database") or "postgres")
-    tools = tools_folder()
+    tools = find_psql_folder()
     if tools is None:
         raise CommandError("psql was not found. `aurora-lab doctor` says what to do.")
     environment = activation_change(home, found, tools, os.environ).apply(os.environ)

@@ -28,7 +28,7 @@ from aurora_lab.cli.learning import jupyter
 from aurora_lab.cli.learning.workspace import default_workspace
 from aurora_lab.cli.options import home_option
 from aurora_lab.cli.typed import as_typed
-from aurora_lab.course.surroundings import tools_folder
+from aurora_lab.course.kernel_connection import find_psql_folder
 from aurora_lab.emulator.client import client, launchers
 from aurora_lab.emulator.client.environment import is_lab_environment, program_folders
 from aurora_lab.emulator.controlplane.home import Home
@@ -146,7 +146,7 @@ def check_aws(environ: Mapping[str, str]) -> Finding:
 
 
 def check_psql() -> Finding:
-    tools = tools_folder()
+    tools = find_psql_folder()
     if tools is None:
         return _note("not found", "It comes with PostgreSQL; see that row.")
     said = _run(str(tools / "psql"), "--version")

@@ -16,8 +16,8 @@ from aurora_lab.cli import context
 from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.keys import EndOfInputError, single_keys
 from aurora_lab.cli.options import home_option, one_region_option
-from aurora_lab.course.views import words
-from aurora_lab.course.views.words import position
+from aurora_lab.course.views import text_map
+from aurora_lab.course.views.text_map import format_lsn
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
@@ -121,7 +121,7 @@ def _show_cluster(cluster: Mapping[str, Any], console: Console) -> None:
 
 def _show_problems(items: list[Mapping[str, Any]], console: Console) -> None:
     """Print the causes that keep servers from running, each once."""
-    for cause in words.problems(items):
+    for cause in text_map.unique_problems(items):
         console.print(Text(f"  {cause}", "red"))
 
 
@@ -149,7 +149,7 @@ def _show_volume(volume: Mapping[str, Any], console: Console) -> None:
         said.append("; no read quorum: a writer that fails now cannot be replaced", "red")
     console.print(Text.assemble("  volume  ", said, f", epoch {volume.get('epoch')}"))
     # With one protection group, PGCL and VCL are the same.
-    reached = f"PGCL = VCL {position(volume.get('vcl'))}, VDL {position(volume.get('vdl'))}"
+    reached = f"PGCL = VCL {format_lsn(volume.get('vcl'))}, VDL {format_lsn(volume.get('vdl'))}"
     memory = megabytes(sum(node.get("memory_bytes") or 0 for node in nodes))
     console.print(f"          {reached}; memory {memory}")
     for zone in [] if idle else sorted({str(node.get("az")) for node in nodes}):
@@ -158,7 +158,7 @@ def _show_volume(volume: Mapping[str, Any], console: Console) -> None:
             if node.get("az") == zone:
                 shown.append(f"  {node['id']} ")
                 shown.append_text(_status(node.get("state")))
-                shown.append(f" {position(node.get('scl'))}")
+                shown.append(f" {format_lsn(node.get('scl'))}")
         console.print(shown)
 
 
@@ -223,7 +223,7 @@ CELLS: Mapping[str, Callable[[Mapping[str, Any]], str | Text]] = {
 # `map`: the live map in a terminal.
 
 if TYPE_CHECKING:
-    from aurora_lab.course.views.live_map import Frames
+    from aurora_lab.course.views.map_frames import FrameSequence
     from aurora_lab.emulator.controlplane.home import Home
 
 LOOK_SECONDS = 0.25
@@ -247,24 +247,24 @@ def map_command(*, cluster: str | None, once: bool, region: str | None) -> None:
     if cluster is not None and not any(item["id"] == cluster for item in seen["clusters"]):
         there = ", ".join(item["id"] for item in seen["clusters"]) or "none"
         raise CommandError(f"There is no cluster {cluster} in the region. There are: {there}.")
-    from aurora_lab.course.views.live_map import Frames  # noqa: PLC0415 - only if there is something to show
-    from aurora_lab.course.views.terminal_map import terminal_map  # noqa: PLC0415 - rich takes its time
+    from aurora_lab.course.views.map_frames import FrameSequence  # noqa: PLC0415 - only if there is something to show
+    from aurora_lab.course.views.terminal_map import render_terminal_map  # noqa: PLC0415 - rich takes its time
 
-    frames = Frames(seen, cluster)
+    frames = FrameSequence(seen, cluster)
     if once or not (sys.stdin.isatty() and sys.stdout.isatty()):
         console = context.console()
-        console.print(terminal_map(frames.last, cluster, console.width))
+        console.print(render_terminal_map(frames.last, cluster, console.width))
         return
     _follow(home, cluster, frames)
     click.echo("The region goes on as it is.")
 
 
-def _follow(home: Home, cluster: str | None, frames: Frames) -> None:
+def _follow(home: Home, cluster: str | None, frames: FrameSequence) -> None:
     """Update the map until `q`, Ctrl-C, or the end of the terminal."""
     from rich.console import Console  # noqa: PLC0415 - rich takes its time
     from rich.live import Live  # noqa: PLC0415
 
-    from aurora_lab.course.views.terminal_map import terminal_map  # noqa: PLC0415
+    from aurora_lab.course.views.terminal_map import render_terminal_map  # noqa: PLC0415
 
     console = Console(highlight=False)
 
@@ -274,11 +274,13 @@ def _follow(home: Home, cluster: str | None, frames: Frames) -> None:
             while True:
                 before = frames.last
                 if (
-                    frames.after(_look(home), datetime.now().astimezone()) is not before
+                    frames.advance(_look(home), datetime.now().astimezone()) is not before
                     or size != console.size
                 ):
                     size = console.size
-                    live.update(terminal_map(frames.last, cluster, size.width, keys=KEYS), refresh=True)
+                    live.update(
+                        render_terminal_map(frames.last, cluster, size.width, key_help=KEYS), refresh=True
+                    )
                 if read_key(LOOK_SECONDS) in ("q", "Q"):
                     return
     except (KeyboardInterrupt, EndOfInputError):

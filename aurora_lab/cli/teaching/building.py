@@ -7,7 +7,7 @@ from pathlib import Path
 import click
 
 from aurora_lab.cli.failure import CommandError
-from aurora_lab.course.places import CourseError, Places, find_places
+from aurora_lab.course.places import CourseError, CoursePaths, find_places
 
 
 @click.command("build")
@@ -29,7 +29,7 @@ def build_command(lessons: tuple[str, ...], check: bool, keep_outputs: bool, fil
     LESSON is a number; without one, all. The solved notebook is executed on a region of its own.
     """
     from aurora_lab.cli.authoring.build import build  # noqa: PLC0415 - notebooks take their time
-    from aurora_lab.course.source import SourceError  # noqa: PLC0415 - so does this
+    from aurora_lab.course.lesson_source import SourceError  # noqa: PLC0415 - so does this
 
     places = find_places()
     if film:
@@ -57,15 +57,15 @@ def notes_command(lesson: str) -> None:
     """Print the instructor's notes of LESSON (a number) as Markdown: timing, answers, known mistakes."""
     from aurora_lab.cli.authoring.handout import instructor_notes  # noqa: PLC0415
     from aurora_lab.course.exercises import load_lesson  # noqa: PLC0415 - see above
-    from aurora_lab.course.source import SourceError, read_source  # noqa: PLC0415
+    from aurora_lab.course.lesson_source import SourceError, read_source  # noqa: PLC0415
 
     places = find_places()
     (number,) = _numbers(places, (lesson,))
     try:
-        source = read_source(places.source(number))
+        source = read_source(places.source_path(number))
     except SourceError as error:
         raise CommandError(str(error)) from error
-    click.echo(instructor_notes(source, load_lesson(places.check_file(number))), nl=False)
+    click.echo(instructor_notes(source, load_lesson(places.checks_path(number))), nl=False)
 
 
 @click.command("handout")
@@ -112,9 +112,9 @@ def handout_command(folder: Path, roster_file: Path | None, seed: str, like: Pat
     click.echo(f"{folder} is for your learners. They start it as the README says, with `uv run aurora-lab`.")
 
 
-def _numbers(places: Places, wanted: tuple[str, ...]) -> list[str]:
+def _numbers(places: CoursePaths, wanted: tuple[str, ...]) -> list[str]:
     """The numbers of the named lessons, or of all that have a source. Raises CommandError."""
-    there = places.numbers()
+    there = places.lesson_numbers()
     chosen = [word.partition("_")[0].zfill(2) for word in wanted]
     if not there:
         raise CommandError(

@@ -15,9 +15,16 @@ import click
 from aurora_lab.cli import context
 from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.learning.workspace import find_lesson
-from aurora_lab.course.classroom import Learner, NoClassError, current_lesson, homes, look, predictions
-from aurora_lab.course.places import Entry, find_places, read_catalog
-from aurora_lab.course.shift.record import marks
+from aurora_lab.course.classroom import (
+    LearnerStatus,
+    NoClassError,
+    count_predictions,
+    current_lesson,
+    learner_homes,
+    read_class_status,
+)
+from aurora_lab.course.places import CatalogEntry, find_places, read_catalog
+from aurora_lab.course.shift.record import income_sparkline
 from aurora_lab.emulator.controlplane.home import Home
 
 if TYPE_CHECKING:
@@ -63,7 +70,7 @@ def class_command(
     if file and (goal or exercise):
         raise CommandError("--csv only writes a file. Run --checkpoint or --predictions by itself.")
     try:
-        regions = homes(folder)
+        regions = learner_homes(folder)
         if file:
             _write_list(file, regions, lesson)
             return
@@ -85,7 +92,7 @@ def class_command(
             )
 
         def shown() -> RenderableType:
-            learners = look(folder, chosen)
+            learners = read_class_status(folder, chosen)
             return _bars(learners, exercise) if exercise else _board(learners, entry)
 
         if once or not sys.stdout.isatty():
@@ -117,38 +124,38 @@ def _write_list(file: Path, regions: dict[str, Home], lesson: str) -> None:
     click.echo(f"Who took part ({len(regions)}), and what they solved, is in {file}.", err=True)
 
 
-def _board(learners: list[Learner], entry: Entry) -> RenderableType:
+def _board(learners: list[LearnerStatus], entry: CatalogEntry) -> RenderableType:
     from rich.table import Table  # noqa: PLC0415
     from rich.text import Text  # noqa: PLC0415
 
-    nights = any(learner.night for learner in learners)
+    nights = any(learner.shift for learner in learners)
     head = ["learner", *entry.exercises, "last move", *(["income by the minute"] if nights else [])]
     table = Table(*head, title=f"{entry.number} {entry.title}", box=None)
     for learner in learners:
         cells = []
         for exercise in entry.exercises:
-            found = learner.tries.get(exercise)
-            if found is None or not (found.passed or found.failed):
+            found = learner.attempts.get(exercise)
+            if found is None or not (found.passed or found.failures):
                 cells.append(Text("·", "dim"))
             elif found.passed:
                 cells.append(Text("✓", "green"))
             else:
-                cells.append(Text(f"✗{found.failed} {found.mistake}", "red"))
+                cells.append(Text(f"✗{found.failures} {found.last_mistake}", "red"))
         minutes = None if learner.idle_seconds is None else int(learner.idle_seconds // 60)
         last = "not begun" if minutes is None else f"{minutes} min ago" if minutes else "now"
         table.add_row(
-            Text(learner.name, "bold yellow" if learner.stuck else ""),
+            Text(learner.name, "bold yellow" if learner.is_stuck else ""),
             *cells,
-            Text(last, "yellow" if learner.stuck else ""),
-            *([marks(learner.night.income)] if learner.night else []),
+            Text(last, "yellow" if learner.is_stuck else ""),
+            *([income_sparkline(learner.shift.income)] if learner.shift else []),
         )
     return table
 
 
-def _bars(learners: list[Learner], exercise: str) -> RenderableType:
+def _bars(learners: list[LearnerStatus], exercise: str) -> RenderableType:
     from rich.table import Table  # noqa: PLC0415
 
-    found = predictions(learners, exercise)
+    found = count_predictions(learners, exercise)
     table = Table("", "", "", title=f"Predictions for {exercise}", box=None, show_header=False)
     for letter, many in sorted(found.items()):
         table.add_row(letter, "█" * (many * 40 // max(found.values())), str(many))
@@ -186,6 +193,6 @@ def _bring_all(folder: Path, names: list[str], goal: str, *, yes: bool) -> None:
         failed = {name: why for name, why in pool.map(bring, names) if why}
     if failed:
         raise CommandError("Not there: " + "; ".join(f"{name} ({why})" for name, why in failed.items()))
-    from aurora_lab.course.checkpoint import reload_first  # noqa: PLC0415 - boto3 takes its time
+    from aurora_lab.course.checkpoint import reload_instructions  # noqa: PLC0415 - boto3 takes its time
 
-    click.echo(f"Tell them: {reload_first(goal if '.' in goal else '')}")
+    click.echo(f"Tell them: {reload_instructions(goal if '.' in goal else '')}")

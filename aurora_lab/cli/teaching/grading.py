@@ -11,7 +11,7 @@ import click
 
 from aurora_lab.cli.failure import CommandError
 from aurora_lab.cli.options import RUNTIMES
-from aurora_lab.course.own_words import lessons_with
+from aurora_lab.course.own_words import lessons_with_variants
 from aurora_lab.course.places import find_places
 from aurora_lab.grader.confinement import SandboxError
 from aurora_lab.grader.far import ElsewhereError
@@ -311,8 +311,8 @@ def _compare(
     """Say which hand-ins are alike. They get a file of their own, since learners may see the other reports."""
     places = find_places()
     # Where learners have names of their own, two who got the same would seem alike.
-    with_own_names = lessons_with(places.checks) if has_seed else ()
-    for lesson in sorted(lessons.intersection(places.numbers()).difference(with_own_names)):
+    with_own_names = lessons_with_variants(places.checks) if has_seed else ()
+    for lesson in sorted(lessons.intersection(places.lesson_numbers()).difference(with_own_names)):
         items = [item for item in learners.submissions if item.lesson == lesson]
         owned = [(teams.of(item) or learners.of(item).name, item) for item in items]
         found = alike(lesson, owned, graded.traces) if len(owned) > 1 else []

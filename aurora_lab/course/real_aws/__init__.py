@@ -1,1 +1,1 @@
-"""The optional cells on a real AWS account."""
+"""Support for the lessons' optional cells, which run on a real AWS account."""

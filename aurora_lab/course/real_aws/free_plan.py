@@ -1,7 +1,7 @@
-"""AWS's free plan, on which an Aurora cluster is made with express configuration or not at all (FACTS 8.46).
+"""AWS's free plan, which allows Aurora clusters only with express configuration (FACTS 8.46).
 
-Such a cluster is serverless, stands in no VPC, and lets nobody in by password (13.12). So few optional cells can do
-with one: those whose first line ends with `| or express`.
+Such a cluster is serverless, is outside any VPC, and has no password authentication (FACTS 13.12). Few optional cells
+work with one: only those whose first line ends with `| or express`.
 """
 
 from __future__ import annotations
@@ -11,35 +11,35 @@ from typing import Any
 
 from botocore.exceptions import BotoCoreError, ClientError
 
-from aurora_lab.course.real_aws.plan import EXPRESS, Plan
-from aurora_lab.course.real_aws.session import RealAwsError
+from aurora_lab.course.real_aws.errors import RealAwsError
+from aurora_lab.course.real_aws.plan import EXPRESS_ITEM, LessonPlan
 
 SERVICE, SERVICE_REGION = "freetier", "us-east-1"
-"""Where AWS tells which plan an account has, and the only Region in which it does."""
-REFUSAL = "FreeTierRestrictionError"
-"""The code with which AWS refuses what the free plan does not have."""
-WHAT_IT_MEANS = (
+"""The service that reports an account's plan, and the only Region that offers it."""
+RESTRICTION_ERROR_CODE = "FreeTierRestrictionError"
+"""AWS's error code for a request that the free plan doesn't allow."""
+FREE_PLAN_EXPLANATION = (
     "This account is on AWS's free plan, which creates Aurora clusters only with express configuration [8.46]: "
     "serverless, outside any VPC, and without a password [13.12]."
 )
 
 
-def on_free_plan(client: Callable[[str, str], Any]) -> bool | None:
-    """Whether the account is on it; None if AWS does not tell, as to a user who may not ask."""
+def is_on_free_plan(client: Callable[[str, str], Any]) -> bool | None:
+    """Return whether the account is on the free plan, or None if the request fails, as it does without permission."""
     try:
-        found = client(SERVICE, SERVICE_REGION).get_account_plan_state()
+        response = client(SERVICE, SERVICE_REGION).get_account_plan_state()
     except ClientError as error:
-        # An account from before there were plans has none.
+        # Accounts that predate the plans have none.
         return False if error.response["Error"]["Code"] == "ResourceNotFoundException" else None
     except BotoCoreError:
         return None
-    return bool(found["accountPlanType"] == "FREE")
+    return bool(response["accountPlanType"] == "FREE")
 
 
-def fitting(plan: Plan) -> Plan:
-    """The plan as the free plan allows it. Raises RealAwsError, which says why it does not."""
-    if plan.or_express:
-        return Plan(plan.lesson, (EXPRESS,), or_express=True)
+def adapt_to_free_plan(plan: LessonPlan) -> LessonPlan:
+    """Return the express variant of a lesson's plan. Raise RealAwsError if it has none."""
+    if plan.allows_express:
+        return LessonPlan(plan.lesson, (EXPRESS_ITEM,), allows_express=True)
     needs = " and ".join(str(item) for item in plan.items)
     raise RealAwsError(
         f"Nothing was created: lesson {plan.lesson} needs {needs} in a VPC, and your account is on AWS's free plan, "
@@ -48,6 +48,5 @@ def fitting(plan: Plan) -> Plan:
     )
 
 
-def refused(error: BaseException | None) -> bool:
-    """Whether it was the free plan that stopped a cell."""
-    return isinstance(error, ClientError) and error.response["Error"].get("Code") == REFUSAL
+def is_free_plan_error(error: BaseException | None) -> bool:
+    return isinstance(error, ClientError) and error.response["Error"].get("Code") == RESTRICTION_ERROR_CODE

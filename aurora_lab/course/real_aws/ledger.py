@@ -1,6 +1,7 @@
-"""Records in which accounts lessons were run, so that a teardown with another profile can point to them.
+"""Records the accounts in which lessons were run, so that a teardown with another profile can point to them.
 
-The records are kept outside the lab's home: AWS goes on billing after `aurora-lab reset`, and whichever home is used.
+The records are stored outside the lab's home, because AWS keeps billing after `aurora-lab reset` or a switch to
+another home.
 """
 
 from __future__ import annotations
@@ -14,22 +15,24 @@ from pathlib import Path
 import platformdirs
 
 
-def folder() -> Path:
+def ledger_dir() -> Path:
     # Not "aurora-lab": on macOS the state folder of that name is the lab's default home.
     return Path(platformdirs.user_state_dir("aurora-lab-aws"))
 
 
-def teardown_command(lesson: str | None, profile: str | None, region: str | None, *options: str) -> str:
-    """The command to type. Without `region` it searches all Regions."""
-    words = ["aurora-lab", "aws", "teardown", *([lesson] if lesson else [])]
-    words += ["--profile", profile] if profile else []
-    words += ["--region", region] if region else []
-    return shlex.join([*words, *options])
+def format_teardown_command(
+    lesson: str | None, profile: str | None, region: str | None, *options: str
+) -> str:
+    """Return the `aurora-lab aws teardown` command line. Without `region`, it searches all Regions."""
+    args = ["aurora-lab", "aws", "teardown", *([lesson] if lesson else [])]
+    args += ["--profile", profile] if profile else []
+    args += ["--region", region] if region else []
+    return shlex.join([*args, *options])
 
 
 @dataclass(frozen=True, slots=True)
 class Deployment:
-    """A lesson whose cells were run in an account, and whose removal has not been verified since."""
+    """A lesson whose cells were run in an account, and whose teardown hasn't been verified yet."""
 
     lesson: str
     account: str
@@ -40,17 +43,17 @@ class Deployment:
 
     @property
     def file(self) -> Path:
-        """One file each, so that kernels and commands need no lock."""
+        """The record's path. Each deployment has its own file, so that kernels and commands need no lock."""
         digest = hashlib.sha256(json.dumps(astuple(self)).encode()).hexdigest()[:12]
-        return folder() / f"lesson-{self.lesson}-{digest}.json"
+        return ledger_dir() / f"lesson-{self.lesson}-{digest}.json"
 
-    def record(self) -> None:
-        """Raises OSError."""
+    def save(self) -> None:
+        """Write the record. Raise OSError."""
         self.file.parent.mkdir(parents=True, exist_ok=True)
         self.file.write_text(json.dumps(asdict(self)), encoding="utf-8")
 
-    def reminder(self) -> str:
-        command = teardown_command(self.lesson, self.profile, self.region)
+    def format_reminder(self) -> str:
+        command = format_teardown_command(self.lesson, self.profile, self.region)
         return (
             f"Lesson {self.lesson} was run with the profile {self.profile!r} in account {self.account}, "
             f"{self.region}, and may still be billed: run `{command}`. (If that profile or account is gone, "
@@ -58,12 +61,12 @@ class Deployment:
         )
 
 
-def deployments(lesson: str | None = None) -> list[Deployment]:
-    """The records of one lesson, or of all."""
+def load_deployments(lesson: str | None = None) -> list[Deployment]:
+    """Return the recorded deployments of one lesson, or of all."""
     recorded = []
-    for file in sorted(folder().glob(f"lesson-{lesson or '*'}-*.json")):
+    for file in sorted(ledger_dir().glob(f"lesson-{lesson or '*'}-*.json")):
         try:
             recorded.append(Deployment(**json.loads(file.read_text(encoding="utf-8"))))
         except (OSError, ValueError, TypeError):
-            continue  # A record is written before anything is created, so a truncated one stands for nothing.
+            continue  # A record is written before any resource is created, so a truncated one can be ignored.
     return recorded

@@ -1,7 +1,8 @@
-"""Finds out which IAM permissions for a lesson's cells the caller lacks, without creating anything (FACTS 8.48).
+"""Finds the IAM permissions that the caller lacks for a lesson's cells, without creating anything (FACTS 8.48).
 
-IAM's policy simulator answers for every action, but most learners may not use it. For them, the calls that would fail
-only once an instance is billed are sent for resources that don't exist: AWS answers "access denied" or "not found".
+IAM's policy simulator covers every action, but most learners aren't allowed to use it. The fallback probes the calls
+that would otherwise fail only after an instance is being billed. It sends them for nonexistent resources, so AWS
+answers either "access denied" or "not found".
 """
 
 from __future__ import annotations
@@ -13,9 +14,9 @@ from typing import Any, Final
 
 from botocore.exceptions import ClientError
 
-from aurora_lab.course.real_aws.session import DENIED
+from aurora_lab.course.real_aws.errors import ACCESS_DENIED_CODES
 
-COMMON: Final = (
+COMMON_ACTIONS: Final = (
     "rds:AddTagsToResource",
     "rds:CreateDBCluster",
     "rds:CreateDBInstance",
@@ -25,8 +26,8 @@ COMMON: Final = (
     "rds:DescribeDBEngineVersions",
     "rds:DescribeDBInstances",
 )
-"""What every lesson needs to create its cluster, and to delete it again."""
-BY_LESSON: Final[Mapping[str, tuple[str, ...]]] = {
+"""The actions that every lesson needs to create and delete its cluster."""
+ACTIONS_BY_LESSON: Final[Mapping[str, tuple[str, ...]]] = {
     "02": ("rds:DescribeEvents", "rds:FailoverDBCluster", "rds:RebootDBInstance"),
     "03": ("rds:FailoverDBCluster",),
     "08": ("rds:DescribeEvents", "rds:FailoverDBCluster"),
@@ -40,29 +41,29 @@ BY_LESSON: Final[Mapping[str, tuple[str, ...]]] = {
         "secretsmanager:TagResource",
     ),
 }
-"""Not in the cells' first line, so that it also holds for the notebooks that learners have already copied."""
-NO_SIMULATION: Final = DENIED | {"NoSuchEntity", "InvalidInput"}
+"""Listed here instead of in the cells' first line, so that they also apply to notebooks that were already copied."""
+SIMULATOR_UNAVAILABLE_CODES: Final = ACCESS_DENIED_CODES | {"NoSuchEntity", "InvalidInput"}
 
 
-def required(lesson: str) -> tuple[str, ...]:
-    return (*COMMON, *BY_LESSON.get(lesson, ()))
+def required_actions(lesson: str) -> tuple[str, ...]:
+    return (*COMMON_ACTIONS, *ACTIONS_BY_LESSON.get(lesson, ()))
 
 
 @dataclass(frozen=True, slots=True)
 class Principal:
-    """Who calls, and where."""
+    """The caller's identity and Region."""
 
     arn: str
     account: str
     region: str
 
-    def resource(self, service: str, name: str) -> str:
+    def resource_arn(self, service: str, name: str) -> str:
         return f"arn:{self.arn.split(':')[1]}:{service}:{self.region}:{self.account}:{name}"
 
 
 @dataclass(frozen=True, slots=True)
-class Access:
-    """Actions that are in neither set are allowed."""
+class AccessReport:
+    """The result of a permission check. Actions that are in neither set are allowed."""
 
     denied: frozenset[str] = frozenset()
     unverified: frozenset[str] = frozenset()
@@ -74,19 +75,19 @@ def check_access(
     actions: Collection[str],
     cluster: str,
     tags: Mapping[str, str],
-) -> Access:
-    """`cluster` and `tags` are those that the cells use: policies may depend on them.
+) -> AccessReport:
+    """Check whether the principal may perform the actions. Raise ClientError or BotoCoreError.
 
-    Raises ClientError, BotoCoreError.
+    Pass the `cluster` name and the `tags` that the cells use, because policies may depend on them.
     """
     if principal.arn.endswith(":root"):
-        return Access()
+        return AccessReport()
     try:
-        results = list(_simulate(client("iam"), principal, actions, cluster, tags))
+        results = list(_simulate_policies(client("iam"), principal, actions, cluster, tags))
     except ClientError as error:
-        if error.response["Error"]["Code"] not in NO_SIMULATION:
+        if error.response["Error"]["Code"] not in SIMULATOR_UNAVAILABLE_CODES:
             raise
-        return _probe(client, principal, actions)
+        return _probe_access(client, principal, actions)
     denied: set[str] = set()
     unverified: set[str] = set()
     for result in results:
@@ -95,10 +96,10 @@ def check_access(
             details = (result, *result.get("ResourceSpecificResults", ()))
             conditional = any(detail.get("MissingContextValues") for detail in details)
             (unverified if conditional else denied).add(result["EvalActionName"])
-    return Access(frozenset(denied), frozenset(unverified))
+    return AccessReport(frozenset(denied), frozenset(unverified))
 
 
-def _simulate(
+def _simulate_policies(
     iam: Any, principal: Principal, actions: Collection[str], cluster: str, tags: Mapping[str, str]
 ) -> Iterator[dict[str, Any]]:
     context = {"aws:RequestedRegion": principal.region}
@@ -110,29 +111,29 @@ def _simulate(
     ]
     by_resource: dict[str, list[str]] = {}
     for action in actions:
-        by_resource.setdefault(_resource_of(action, principal, cluster), []).append(action)
-    source = _policy_source(iam, principal)
+        by_resource.setdefault(_sample_resource_arn(action, principal, cluster), []).append(action)
+    source = _policy_source_arn(iam, principal)
     for resource, names in by_resource.items():
         yield from iam.simulate_principal_policy(
             PolicySourceArn=source, ActionNames=names, ResourceArns=[resource], ContextEntries=entries
         )["EvaluationResults"]
 
 
-def _resource_of(action: str, principal: Principal, cluster: str) -> str:
+def _sample_resource_arn(action: str, principal: Principal, cluster: str) -> str:
     service, _, operation = action.partition(":")
     if service == "secretsmanager":
-        return principal.resource(service, f"secret:rds!cluster-{uuid.uuid4()}-AbCdEf")
+        return principal.resource_arn(service, f"secret:rds!cluster-{uuid.uuid4()}-AbCdEf")
     if service == "kms":
-        return principal.resource(service, f"key/{uuid.uuid4()}")
+        return principal.resource_arn(service, f"key/{uuid.uuid4()}")
     if "DBInstance" in operation:
-        return principal.resource("rds", f"db:{cluster}-1")
+        return principal.resource_arn("rds", f"db:{cluster}-1")
     if operation in ("DescribeDBEngineVersions", "DescribeEvents"):
         return "*"
-    return principal.resource("rds", f"cluster:{cluster}")
+    return principal.resource_arn("rds", f"cluster:{cluster}")
 
 
-def _policy_source(iam: Any, principal: Principal) -> str:
-    """The user's or role's ARN. That of a role's session lacks the role's path, which the simulator needs."""
+def _policy_source_arn(iam: Any, principal: Principal) -> str:
+    """Return the user's or role's ARN. A role session's ARN lacks the role's path, which the simulator needs."""
     kind, _, rest = principal.arn.split(":", 5)[5].partition("/")
     if kind != "assumed-role":
         return principal.arn
@@ -140,16 +141,18 @@ def _policy_source(iam: Any, principal: Principal) -> str:
     try:
         return str(iam.get_role(RoleName=role)["Role"]["Arn"])
     except ClientError as error:
-        if error.response["Error"]["Code"] not in DENIED:
+        if error.response["Error"]["Code"] not in ACCESS_DENIED_CODES:
             raise
         return f"arn:{principal.arn.split(':')[1]}:iam::{principal.account}:role/{role}"
 
 
-def _probe(client: Callable[[str], Any], principal: Principal, actions: Collection[str]) -> Access:
-    """Nothing is created or deleted on trial, so those permissions stay unverified."""
-    absent = f"aurora-lab-probe-{uuid.uuid4().hex}"
-    secret = _resource_of("secretsmanager:", principal, absent)
-    cluster = principal.resource("rds", f"cluster:{absent}")
+def _probe_access(
+    client: Callable[[str], Any], principal: Principal, actions: Collection[str]
+) -> AccessReport:
+    """Test permissions with harmless calls. Those for creating and deleting remain unverified."""
+    missing_name = f"aurora-lab-probe-{uuid.uuid4().hex}"
+    secret = _sample_resource_arn("secretsmanager:", principal, missing_name)
+    cluster = principal.resource_arn("rds", f"cluster:{missing_name}")
     probes: dict[str, Callable[[Any], object]] = {
         "rds:DescribeDBClusters": lambda rds: rds.describe_db_clusters(MaxRecords=20),
         "rds:DescribeDBInstances": lambda rds: rds.describe_db_instances(MaxRecords=20),
@@ -158,7 +161,9 @@ def _probe(client: Callable[[str], Any], principal: Principal, actions: Collecti
             resourceArn=cluster, secretArn=secret, sql="select 1"
         ),
         # Not alias/aws/secretsmanager: describing it creates that key.
-        "kms:DescribeKey": lambda kms: kms.describe_key(KeyId=_resource_of("kms:", principal, absent)),
+        "kms:DescribeKey": lambda kms: kms.describe_key(
+            KeyId=_sample_resource_arn("kms:", principal, missing_name)
+        ),
         "secretsmanager:GetSecretValue": lambda secrets: secrets.get_secret_value(SecretId=secret),
         "secretsmanager:RotateSecret": lambda secrets: secrets.rotate_secret(SecretId=secret),
     }
@@ -167,8 +172,8 @@ def _probe(client: Callable[[str], Any], principal: Principal, actions: Collecti
         try:
             probes[action](client(action.partition(":")[0]))
         except ClientError as error:
-            if error.response["Error"]["Code"] in DENIED:
+            if error.response["Error"]["Code"] in ACCESS_DENIED_CODES:
                 denied.add(action)
-    # KMS may answer "not found" before it looks at any policy.
+    # KMS may answer "not found" before it evaluates any policy.
     verified = probes.keys() - {"kms:DescribeKey"}
-    return Access(frozenset(denied), frozenset(set(actions) - verified - denied))
+    return AccessReport(frozenset(denied), frozenset(set(actions) - verified - denied))

@@ -1,4 +1,4 @@
-"""What has to be true of an account before a lesson creates anything in it: a default VPC, and permissions."""
+"""Checks an account's default VPC and permissions before a lesson creates anything in it."""
 
 from __future__ import annotations
 
@@ -9,50 +9,53 @@ from typing import Any
 
 from botocore.exceptions import ClientError
 
-from aurora_lab.course.real_aws.permissions import Access
-from aurora_lab.course.real_aws.session import DENIED
+from aurora_lab.course.real_aws.errors import ACCESS_DENIED_CODES
+from aurora_lab.course.real_aws.permissions import AccessReport
 
 MIN_ZONES = 2
-"""Availability Zones that a DB subnet group has to cover (FACTS 8.47)."""
+"""The number of Availability Zones that a DB subnet group must cover (FACTS 8.47)."""
 
 
 @dataclass(frozen=True, slots=True)
-class Findings:
+class PreflightFindings:
     errors: tuple[str, ...] = ()
-    """Why the cells would fail, each with its remedy."""
+    """The reasons why the cells would fail, each with its remedy."""
     warnings: tuple[str, ...] = ()
-    """What could not be checked."""
+    """The checks that couldn't be run."""
 
-    def __add__(self, other: Findings) -> Findings:
-        return Findings((*self.errors, *other.errors), (*self.warnings, *other.warnings))
+    def __add__(self, other: PreflightFindings) -> PreflightFindings:
+        return PreflightFindings((*self.errors, *other.errors), (*self.warnings, *other.warnings))
 
 
-def check_network(client: Callable[[str], Any], region: str, profile: str | None) -> Findings:
-    """The cells name no DB subnet group, so RDS uses the default VPC. Raises ClientError, BotoCoreError."""
+def check_default_vpc(client: Callable[[str], Any], region: str, profile: str | None) -> PreflightFindings:
+    """Check the default VPC, which RDS uses because the cells name no DB subnet group.
+
+    Raise ClientError or BotoCoreError.
+    """
     options = shlex.join([*(["--profile", profile] if profile else []), "--region", region])
     try:
-        problem = _network_problem(client, region, options)
+        problem = _find_vpc_problem(client, region, options)
     except ClientError as error:
-        if error.response["Error"]["Code"] not in DENIED:
+        if error.response["Error"]["Code"] not in ACCESS_DENIED_CODES:
             raise
-        return Findings(
+        return PreflightFindings(
             warnings=(
                 f"Not checked: whether the default VPC of {region} can be used, since you may not call "
                 f"{error.operation_name}.",
             )
         )
-    return Findings(errors=(problem,) if problem else ())
+    return PreflightFindings(errors=(problem,) if problem else ())
 
 
-def _network_problem(client: Callable[[str], Any], region: str, options: str) -> str:
-    # In a shell of the lab, `aws` would send these commands to the lab.
-    where = "in a shell of your own"
+def _find_vpc_problem(client: Callable[[str], Any], region: str, options: str) -> str:
+    # In the lab's shell, `aws` would send these commands to the lab.
+    shell_hint = "in a shell of your own"
     ec2 = client("ec2")
     vpcs = ec2.describe_vpcs(Filters=[{"Name": "is-default", "Values": ["true"]}])["Vpcs"]
     if not vpcs:
         return (
             f"This account has no default VPC in {region}, and the cells need one [8.47]: take another Region, "
-            f"or create it with `aws ec2 create-default-vpc {options}`, {where}."
+            f"or create it with `aws ec2 create-default-vpc {options}`, {shell_hint}."
         )
     vpc = vpcs[0]["VpcId"]
     subnets = ec2.describe_subnets(Filters=[{"Name": "vpc-id", "Values": [vpc]}])["Subnets"]
@@ -61,7 +64,7 @@ def _network_problem(client: Callable[[str], Any], region: str, options: str) ->
         return (
             f"The default VPC of {region} has default subnets in {len(zones)} of the {MIN_ZONES} Availability Zones "
             f"that RDS needs [8.47]: add them with `aws ec2 create-default-subnet --availability-zone ZONE "
-            f"{options}`, {where}."
+            f"{options}`, {shell_hint}."
         )
     try:
         groups = client("rds").describe_db_subnet_groups(DBSubnetGroupName="default")["DBSubnetGroups"]
@@ -73,13 +76,13 @@ def _network_problem(client: Callable[[str], Any], region: str, options: str) ->
         return (
             f"The DB subnet group `default` of {region} belongs to {stale[0]}, which is not the default VPC any more "
             f"[8.47]: take another Region, or delete the group with `aws rds delete-db-subnet-group "
-            f"--db-subnet-group-name default {options}`, {where}."
+            f"--db-subnet-group-name default {options}`, {shell_hint}."
         )
     return ""
 
 
-def permission_findings(access: Access, actions: Collection[str], subject: str) -> Findings:
-    """`subject` is who needs the `actions`: "Lesson 14"."""
+def permission_findings(access: AccessReport, actions: Collection[str], subject: str) -> PreflightFindings:
+    """Report the `actions` that are denied or unverified. `subject` says who needs them, such as "Lesson 14"."""
     denied = ", ".join(action for action in actions if action in access.denied)
     unverified = ", ".join(action for action in actions if action in access.unverified)
     error = (
@@ -90,4 +93,4 @@ def permission_findings(access: Access, actions: Collection[str], subject: str) 
         f"Not checked: whether you may call {unverified}. {subject} needs them, but IAM's policy simulator "
         "(iam:SimulatePrincipalPolicy) doesn't tell."
     )
-    return Findings((error,) if denied else (), (warning,) if unverified else ())
+    return PreflightFindings((error,) if denied else (), (warning,) if unverified else ())

@@ -1,1 +1,1 @@
-"""What lessons do to a cluster: a stage for each lesson that needs its own, on common ground."""
+"""Scenarios: the workloads and faults that lessons apply to a cluster, and the helpers that they share."""

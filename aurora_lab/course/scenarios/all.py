@@ -1,4 +1,4 @@
-"""`lab.cluster("shop")` with all that lessons do to a cluster: its everyday tools, incidents, and load."""
+"""Combines the general cluster methods and every lesson's scenario into the class that `lab.cluster()` returns."""
 
 from __future__ import annotations
 
@@ -22,4 +22,4 @@ class ExperimentCluster(
     ReadCluster,
     SchoolCluster,
 ):
-    """A DB cluster by its name, to look at and to experiment with. `help(lab.cluster("shop"))` lists its tools."""
+    """A DB cluster to inspect and experiment with. `help(lab.cluster("shop"))` lists its methods."""

@@ -1,142 +1,44 @@
-"""`lab.cluster("shop")`: what lessons do to a cluster between two experiments, so that nobody has to read it there."""
+"""`lab.cluster("shop")`: general cluster operations that lessons use between experiments."""
 
 from __future__ import annotations
 
 import json
 import os
 import time
-from collections import defaultdict
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 from functools import cached_property, partial
 from typing import Any
 
-from aurora_lab.course.real_aws.cells import to_stdout
-from aurora_lab.course.scenarios.errands import CREATE_SECONDS, wait_until_available
-from aurora_lab.course.waiting import insist, left_after, signs_of, wait_while
+from aurora_lab.course.output import print_line
+from aurora_lab.course.scenarios.global_database import Document, leave_global_database, wait_for_global_sync
+from aurora_lab.course.scenarios.helpers import CREATE_SECONDS, wait_until_available
+from aurora_lab.course.waiting import cluster_progress_probe, poll_while_pending, query_with_retry, wait_while
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
-# What `lab.cluster(...)` does for a cluster in a global database: wait until it follows, and take it out again.
-
-Document = dict[str, Any]
-
-SECONDS = 60.0
-"""How long nothing may move in a switchover, or while an old primary is rebuilt: that takes seconds as a rule."""
-
-
-def settle(rds: Any, cluster: Document) -> bool:
-    """Wait until the cluster follows its global database, and no writer is being moved. False where it is in none.
-
-    Raises StillWaitingError.
-    """
-    if _world(rds, cluster) is None:
-        return False
-    name = cluster["DBClusterIdentifier"]
-
-    def unsettled() -> str:
-        world = _world(rds, cluster)
-        if world is None:
-            return ""
-        if world["Status"] != "available":
-            doing = world["Status"].replace("-", " ")
-            return f"The global database {world['GlobalClusterIdentifier']} is still {doing}."
-        mine = next(item for item in world["GlobalClusterMembers"] if _is(item, cluster))
-        following = mine["SynchronizationStatus"] == "connected"
-        return "" if following else f"{name} isn't following its global database yet."
-
-    then = "If the writer's Region is down, waiting won't help: fail over first. If not, run this again."
-    wait_while(unsettled, SECONDS, signs_of(rds, name), then)
-    return True
-
-
-def leave(rds: Any, cluster: Document) -> None:
-    """Take the cluster out of its global database, which goes with its last member.
-
-    The one that writes can only leave last, so it sends the others away first. Raises StillWaitingError.
-    """
-    world = _world(rds, cluster)
-    if world is None:
-        return
-    members = sorted(world["GlobalClusterMembers"], key=lambda item: item["IsWriter"])
-    name = {"GlobalClusterIdentifier": world["GlobalClusterIdentifier"]}
-    leaving = members if _is(members[-1], cluster) else [item for item in members if _is(item, cluster)]
-    for item in leaving:
-        rds.remove_from_global_cluster(**name, DbClusterIdentifier=item["DBClusterArn"])
-        wait_while(partial(_leaving, rds, item), SECONDS)
-    if leaving == members:
-        rds.delete_global_cluster(**name)
-
-
-def let_writers_arrive(region: str) -> None:
-    """Wait until no global database is being changed: if a Region goes down in the middle, no other can take over."""
-    states: list[str] = []
-
-    def changing() -> str:
-        for world in _shown(region, "describe_global_clusters")["GlobalClusters"]:
-            states[:] = [world["Status"]]
-            for member in world["GlobalClusterMembers"]:
-                *_, there, _, _, name = member["DBClusterArn"].split(":")
-                own = [{"Name": "db-cluster-id", "Values": [name]}]
-                found = _shown(there, "describe_db_instances", Filters=own)["DBInstances"]
-                states.extend(item["DBInstanceStatus"] for item in found)
-            if set(states) != {"available"}:
-                name = world["GlobalClusterIdentifier"]
-                return f"The global database {name} is still being changed. After that, {region} goes down."
-        return ""
-
-    left_after(changing, SECONDS, lambda: str(states))
-
-
-def _shown(region: str, call: str, **what: Any) -> Document:
-    """What a Region answers. One that doesn't, since it's down already, has nothing to show."""
-    import boto3  # type: ignore[import-untyped]  # noqa: PLC0415 - `from aurora_lab import lab` must not wait for it
-    from botocore.exceptions import BotoCoreError, ClientError  # noqa: PLC0415
-
-    try:
-        return dict(getattr(boto3.client("rds", region_name=region), call)(**what))
-    except (BotoCoreError, ClientError):
-        return defaultdict(list)
-
-
-def _is(member: Document, cluster: Document) -> bool:
-    return bool(member["DBClusterArn"] == cluster["DBClusterArn"])
-
-
-def _leaving(rds: Any, cluster: Document) -> str:
-    return f"{cluster['DBClusterArn']} is still leaving its global database." if _world(rds, cluster) else ""
-
-
-def _world(rds: Any, cluster: Document) -> Document | None:
-    """The global database that a cluster is in."""
-    found: list[Document] = rds.describe_global_clusters()["GlobalClusters"]
-    return next(
-        (world for world in found if any(_is(item, cluster) for item in world["GlobalClusterMembers"])), None
-    )
-
-
-SIZE, SERVERLESS, MYSQL = "db.t4g.medium", "db.serverless", "aurora-mysql"
-ASK_SECONDS = 15.0
-"""How long `ask` tries to reach a writer while nothing moves: longer than a failover takes."""
-NOT_NOW = (
+DEFAULT_INSTANCE_CLASS, SERVERLESS_CLASS, MYSQL_ENGINE = "db.t4g.medium", "db.serverless", "aurora-mysql"
+QUERY_RETRY_SECONDS = 15.0
+"""Stall timeout for reaching the writer. It is longer than a failover takes."""
+TRANSIENT_ERRORS = (
     "is not accepting connections",
     "no instance is behind",
     "session is read-only",
     "starting up",
     "closed",
 )
-"""Errors from an endpoint that leads to a dead instance, or to a former writer."""
-RESTING = ("stopped", "inaccessible-encryption-credentials-recoverable")
-"""Statuses in which a cluster stays until somebody starts it."""
-REST_SECONDS = 5.0
-"""How long `becomes` waits in such a status, for a change that has just begun."""
+"""Parts of the errors from an endpoint that resolves to a dead instance or to a former writer."""
+STOPPED_STATUSES = ("stopped", "inaccessible-encryption-credentials-recoverable")
+"""Statuses that a cluster keeps until it is started."""
+STOPPED_GRACE_SECONDS = 5.0
+"""How long to wait in a stopped status, in case a change has just been requested."""
 STATUS_SECONDS = 60.0
-"""How long `becomes` waits while nothing moves: nobody should sit before a silent cell for longer."""
-VALUE_MINUTES = 15.0
-"""Lab minutes in which CloudWatch has surely got another value of a metric: the slowest come every five."""
+"""Stall timeout for a status change. A cell shouldn't stay silent for longer."""
+METRIC_WAIT_MINUTES = 15.0
+"""Lab minutes to wait for a metric's next value. The slowest metrics are published every five."""
 
 
 class LabCluster:
-    """A DB cluster by its name. Each method is a few calls of boto3 and psycopg, as you would write them yourself."""
+    """A DB cluster, identified by name. Each method is a few boto3 and psycopg calls that you could write yourself."""
 
     def __init__(self, name: str, region: str | None, dns_ttl: Callable[[], float]) -> None:
         self.name = name
@@ -157,26 +59,26 @@ class LabCluster:
         return self._client("rds")
 
     def about(self) -> Document:
-        """The cluster, as DescribeDBClusters shows it."""
-        found: Document = self.rds.describe_db_clusters(DBClusterIdentifier=self.name)["DBClusters"][0]
-        return found
+        """Return the cluster's entry in DescribeDBClusters."""
+        cluster: Document = self.rds.describe_db_clusters(DBClusterIdentifier=self.name)["DBClusters"][0]
+        return cluster
 
     def instances(self) -> dict[str, Document]:
-        """Its instances by name, as DescribeDBInstances shows them."""
-        found = self.rds.describe_db_instances(Filters=self._own)["DBInstances"]
-        return {item["DBInstanceIdentifier"]: item for item in found}
+        """Return the DescribeDBInstances entries of the cluster's instances, by name."""
+        instances = self.rds.describe_db_instances(Filters=self._cluster_filters)["DBInstances"]
+        return {item["DBInstanceIdentifier"]: item for item in instances}
 
     def writer(self) -> str:
-        """The name of the instance that writes."""
+        """Return the name of the writer instance."""
         members = self.about()["DBClusterMembers"]
         return next((item["DBInstanceIdentifier"] for item in members if item["IsClusterWriter"]), "nobody")
 
     def create(self, **more: Any) -> None:
-        """Make the cluster with CreateDBCluster for `$PGUSER`, `$PGPASSWORD` and `$PGDATABASE`, and wait.
+        """Create the cluster with `$PGUSER`, `$PGPASSWORD` and `$PGDATABASE`, and wait until it is available.
 
-        `more` goes to the call. One that is there already stays as it is.
+        Keyword arguments are passed to CreateDBCluster. An existing cluster is left unchanged.
         """
-        if not self.rds.describe_db_clusters(Filters=self._own)["DBClusters"]:
+        if not self.rds.describe_db_clusters(Filters=self._cluster_filters)["DBClusters"]:
             login = {
                 "MasterUsername": "PGUSER",
                 "MasterUserPassword": "PGPASSWORD",
@@ -191,98 +93,106 @@ class LabCluster:
         self.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.name)
 
     def add(
-        self, name: str = "", zone: str = "", *, size: str = SIZE, tier: int | None = None, wait: bool = True
+        self,
+        name: str = "",
+        zone: str = "",
+        *,
+        size: str = DEFAULT_INSTANCE_CLASS,
+        tier: int | None = None,
+        wait: bool = True,
     ) -> None:
-        """Make an instance with CreateDBInstance, and wait until it is available. Without a name: NAME-1."""
-        more: Document = {"AvailabilityZone": zone} if zone else {}
+        """Add an instance with CreateDBInstance, and wait until it is available. The default name is CLUSTER-1."""
+        params: Document = {"AvailabilityZone": zone} if zone else {}
         if tier is not None:
-            more["PromotionTier"] = tier
+            params["PromotionTier"] = tier
         self.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.name)
         self.rds.create_db_instance(
             DBInstanceIdentifier=name or f"{self.name}-1",
             DBClusterIdentifier=self.name,
             DBInstanceClass=size,
             Engine=self.about()["Engine"],
-            **more,
+            **params,
         )
         if wait:
             wait_until_available(self.rds, name or f"{self.name}-1")
 
     def remove(self, *names: str) -> None:
-        """Delete instances with DeleteDBInstance, one after the other, and wait until they are gone."""
+        """Delete instances one by one with DeleteDBInstance, and wait until they are gone."""
         for name in names:
             wait_until_available(self.rds, name)
             self.rds.delete_db_instance(DBInstanceIdentifier=name)
             self.rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier=name)
 
     def settle(self) -> None:
-        """Wait until the cluster and all its instances are available, and its endpoint leads to the writer.
+        """Wait until the cluster and its instances are available, and the cluster endpoint resolves to the writer.
 
-        In a global database, also until the cluster follows.
+        In a global database, also wait until the cluster is synchronized.
         """
         cluster = self.about()
-        in_a_global_database = settle(self.rds, cluster)
+        is_global = wait_for_global_sync(self.rds, cluster)
         self.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.name)
         if instances := self.instances():
-            self.rds.get_waiter("db_instance_available").wait(Filters=self._own)
-        if in_a_global_database or cluster["Engine"] == MYSQL:
+            self.rds.get_waiter("db_instance_available").wait(Filters=self._cluster_filters)
+        if is_global or cluster["Engine"] == MYSQL_ENGINE:
             time.sleep(self._dns_ttl())  # its endpoint may just have moved
-        elif instances and SERVERLESS not in {item["DBInstanceClass"] for item in instances.values()}:
-            self._reach_writer()  # A connection would wake a serverless instance.
+        elif instances and SERVERLESS_CLASS not in {item["DBInstanceClass"] for item in instances.values()}:
+            self._wait_until_writer_reachable()  # A connection would wake a serverless instance.
 
-    def _reach_writer(self) -> None:
-        """Connect to the cluster endpoint until it works, or is refused for a reason that will stay.
+    def _wait_until_writer_reachable(self) -> None:
+        """Connect to the cluster endpoint until that succeeds or fails with a permanent error.
 
-        An instance that has just died is shown as available until somebody notices, and the name may lead to it for as
-        long as DNS keeps the answer.
+        An instance that has just died is reported as available until the failure is detected, and the endpoint may
+        resolve to it until the DNS TTL expires.
         """
         import psycopg  # noqa: PLC0415
 
         host = self.about()["Endpoint"]
 
-        def unreached() -> str:
+        def pending_reason() -> str:
             try:
                 psycopg.connect(host=host, target_session_attrs="primary").close()
             except psycopg.OperationalError as error:
-                if any(words in str(error) for words in NOT_NOW):
+                if any(fragment in str(error) for fragment in TRANSIENT_ERRORS):
                     return f"{self.name} has no writer yet that can be reached."
             return ""
 
-        left_after(unreached, ASK_SECONDS, signs_of(self.rds, self.name))
+        poll_while_pending(pending_reason, QUERY_RETRY_SECONDS, cluster_progress_probe(self.rds, self.name))
 
     def becomes(self, status: str) -> str:
-        """Wait until the cluster's status begins with this, or nothing moves for a minute. Returns the status."""
-        now = self.about()["Status"]
-        to_stdout(f"{self.name} is {now}. Waiting until it's {status} ...")
-        resting = StallTimeout(REST_SECONDS)
+        """Wait until the cluster's status starts with `status`, or for a minute without progress. Return the status."""
+        current = self.about()["Status"]
+        print_line(f"{self.name} is {current}. Waiting until it's {status} ...")
+        stopped_timeout = StallTimeout(STOPPED_GRACE_SECONDS)
 
-        def still() -> str:
-            nonlocal now
-            now = self.about()["Status"]
-            stays = resting.expired(now) and now in RESTING
-            return "" if now.startswith(status) or stays else f"{self.name} is {now}."
+        def pending_reason() -> str:
+            nonlocal current
+            current = self.about()["Status"]
+            stays_stopped = stopped_timeout.expired(current) and current in STOPPED_STATUSES
+            return "" if current.startswith(status) or stays_stopped else f"{self.name} is {current}."
 
-        left_after(still, STATUS_SECONDS, signs_of(self.rds, self.name))
-        if now.startswith(status):
-            to_stdout(f"{self.name} is {now}.")
-        elif now in RESTING:
-            to_stdout(f"{self.name} is {now}, and stays so until you start it: rds.start_db_cluster(...)")
+        poll_while_pending(pending_reason, STATUS_SECONDS, cluster_progress_probe(self.rds, self.name))
+        if current.startswith(status):
+            print_line(f"{self.name} is {current}.")
+        elif current in STOPPED_STATUSES:
+            print_line(
+                f"{self.name} is {current}, and stays so until you start it: rds.start_db_cluster(...)"
+            )
         else:
-            to_stdout(f"{self.name} is still {now}. To wait longer, run this again.")
-        return str(now)
+            print_line(f"{self.name} is still {current}. To wait longer, run this again.")
+        return str(current)
 
     def metric(self, name: str, since: datetime | None = None) -> list[float]:
-        """Wait until CloudWatch gets the next value of a metric; all its values since a moment, or since now.
+        """Wait for the next CloudWatch value of a metric, and return all values since `since` (by default, now).
 
-        Raises StillWaitingError.
+        Raise StillWaitingError on a timeout.
         """
         cloudwatch = self._client("cloudwatch")
         since = since or datetime.now(UTC)
-        known: int | None = None
+        initial_count: int | None = None
         points: list[Document] = []
 
-        def none_new() -> str:
-            nonlocal known, points
+        def pending_reason() -> str:
+            nonlocal initial_count, points
             points = cloudwatch.get_metric_statistics(
                 Namespace="AWS/RDS",
                 MetricName=name,
@@ -292,87 +202,91 @@ class LabCluster:
                 Period=1,
                 Statistics=["Maximum"],
             )["Datapoints"]
-            known = len(points) if known is None else known
-            return "" if len(points) > known else f"CloudWatch has no new {name} for {self.name} yet."
+            initial_count = len(points) if initial_count is None else initial_count
+            return "" if len(points) > initial_count else f"CloudWatch has no new {name} for {self.name} yet."
 
-        wait_while(none_new, VALUE_MINUTES * self._minute)
+        wait_while(pending_reason, METRIC_WAIT_MINUTES * self._lab_minute_seconds)
         return [item["Maximum"] for item in sorted(points, key=lambda item: item["Timestamp"])]
 
     def fail_over(self, to: str) -> None:
-        """Make this instance the writer with FailoverDBCluster, unless it is, and wait until all are available."""
+        """Make an instance the writer with FailoverDBCluster if necessary, and wait until all instances are
+        available.
+        """
         self.settle()
         if self.writer() != to:
             self.rds.failover_db_cluster(DBClusterIdentifier=self.name, TargetDBInstanceIdentifier=to)
             self.settle()
 
     def delete(self, **how: Any) -> None:
-        """Delete the cluster with its instances, if it is there. `how` goes to DeleteDBCluster.
+        """Delete the cluster and its instances, if it exists. Keyword arguments are passed to DeleteDBCluster.
 
-        In a global database, it leaves that first; if it is the one that writes, the others leave, too. An upgrade is
-        waited for. Raises StillWaitingError; then it can be called again.
+        The cluster leaves its global database first. If it is the primary, the other members leave too. A running
+        upgrade is allowed to finish. Raise StillWaitingError on a timeout; it is safe to call this again.
         """
-        found = self.rds.describe_db_clusters(Filters=self._own)["DBClusters"]
-        if not found:
+        clusters = self.rds.describe_db_clusters(Filters=self._cluster_filters)["DBClusters"]
+        if not clusters:
             return
-        if settle(self.rds, found[0]):
-            leave(self.rds, found[0])
+        if wait_for_global_sync(self.rds, clusters[0]):
+            leave_global_database(self.rds, clusters[0])
             self.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.name)
-        signs = signs_of(self.rds, self.name)
+        progress = cluster_progress_probe(self.rds, self.name)
         upgrading = f"{self.name} is being upgraded. It's deleted as soon as that's done."
-        wait_while(lambda: upgrading if self._status() == "upgrading" else "", CREATE_SECONDS, signs)
+        wait_while(lambda: upgrading if self._status() == "upgrading" else "", CREATE_SECONDS, progress)
         instances, writer = self.instances(), self.writer()
-        # The writer last: nobody has to take over from it.
+        # Delete the writer last, to avoid a failover.
         for name in sorted(instances, key=lambda name: name == writer):
             if instances[name]["DBInstanceStatus"] != "deleting":
                 self.rds.delete_db_instance(DBInstanceIdentifier=name)
-            wait_while(partial(self._being_deleted, name), CREATE_SECONDS, signs)
+            wait_while(partial(self._pending_deletion_reason, name), CREATE_SECONDS, progress)
         if self._status() not in ("", "deleting"):
             self.rds.delete_db_cluster(DBClusterIdentifier=self.name, **(how or {"SkipFinalSnapshot": True}))
-        wait_while(self._being_deleted, CREATE_SECONDS, signs)
+        wait_while(self._pending_deletion_reason, CREATE_SECONDS, progress)
 
-    def _being_deleted(self, instance: str = "") -> str:
-        """What there is to say while an instance is, or the cluster."""
-        there = instance in self.instances() if instance else self._status()
-        return f"{instance or self.name} is still being deleted." if there else ""
+    def _pending_deletion_reason(self, instance: str = "") -> str:
+        """Return a message while the instance (by default, the cluster) still exists, and "" afterwards."""
+        exists = instance in self.instances() if instance else self._status()
+        return f"{instance or self.name} is still being deleted." if exists else ""
 
     def _status(self) -> str:
-        """The cluster's status; empty if it's gone."""
-        found = self.rds.describe_db_clusters(Filters=self._own)["DBClusters"]
-        return str(found[0]["Status"]) if found else ""
+        """Return the cluster's status, or "" if it doesn't exist."""
+        clusters = self.rds.describe_db_clusters(Filters=self._cluster_filters)["DBClusters"]
+        return str(clusters[0]["Status"]) if clusters else ""
 
     def ask(self, query: str, *values: Any) -> list[tuple[Any, ...]] | None:
-        """The rows of a query to the writer, as `$PGUSER`; None where it has none.
+        """Run a query on the writer as `$PGUSER`. Return its rows, or None if the statement returns none.
 
-        While no writer answers, it tries again, until nothing has moved for 15 seconds. (In a green cluster, the writer
-        takes no writes.)
+        While the writer is unreachable, retry for up to 15 seconds without progress. The writer of a blue/green
+        deployment's green cluster is read-only.
         """
         cluster = self.about()
         writer = {"host": cluster["Endpoint"], "target_session_attrs": "primary"}
-        # Without an instance, nobody will ever answer; nor does MySQL answer a driver for PostgreSQL.
-        will_answer = cluster["DBClusterMembers"] and cluster["Engine"] != MYSQL
-        seconds = ASK_SECONDS if will_answer else 0.0
-        signs = signs_of(self.rds, self.name)
-        return insist(lambda: {**writer, **self._managed(cluster)}, query, values, seconds, signs)
+        # Retrying is pointless without an instance, or on MySQL, which doesn't speak PostgreSQL's protocol.
+        can_connect = cluster["DBClusterMembers"] and cluster["Engine"] != MYSQL_ENGINE
+        seconds = QUERY_RETRY_SECONDS if can_connect else 0.0
+        progress = cluster_progress_probe(self.rds, self.name)
+        return query_with_retry(
+            lambda: {**writer, **self._managed_password_params(cluster)}, query, values, seconds, progress
+        )
 
-    def _managed(self, cluster: Document) -> dict[str, Any]:
-        """The current password, if RDS manages that of `$PGUSER`; otherwise nothing, since `$PGPASSWORD` is right."""
+    def _managed_password_params(self, cluster: Document) -> dict[str, Any]:
+        """Return `{"password": …}` if RDS manages the password of `$PGUSER`, or else `{}`, so `$PGPASSWORD` applies."""
         if "MasterUserSecret" not in cluster or cluster["MasterUsername"] != os.environ.get("PGUSER"):
             return {}
-        found = self._client("secretsmanager").get_secret_value(
+        secret = self._client("secretsmanager").get_secret_value(
             SecretId=cluster["MasterUserSecret"]["SecretArn"]
         )
-        return {"password": json.loads(found["SecretString"])["password"]}
+        return {"password": json.loads(secret["SecretString"])["password"]}
 
     def _client(self, service: str) -> Any:
-        import boto3  # noqa: PLC0415 - `from aurora_lab import lab` must not wait for it
+        import boto3  # type: ignore[import-untyped]  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
 
         return boto3.client(service, region_name=self._region)
 
     @property
-    def _minute(self) -> float:
-        """Real seconds of a minute on AWS: a DNS answer is good for five seconds there."""
+    def _lab_minute_seconds(self) -> float:
+        """The length of a lab minute in real seconds, derived from the DNS TTL of five lab seconds."""
         return 12 * self._dns_ttl()
 
     @property
-    def _own(self) -> list[Document]:
+    def _cluster_filters(self) -> list[Document]:
         return [{"Name": "db-cluster-id", "Values": [self.name]}]

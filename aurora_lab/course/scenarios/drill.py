@@ -1,4 +1,4 @@
-"""`%%drill toll cut crash`: sends the program in a cell through the drill, on a cluster of the learner's own region."""
+"""`%%drill toll cut crash`: runs a drill against the program in a cell, on a cluster in the learner's region."""
 
 from __future__ import annotations
 
@@ -6,65 +6,74 @@ import os
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from aurora_lab.course.real_aws.cells import to_stdout
+from aurora_lab.course.output import print_line
 from aurora_lab.course.scenarios.cluster import LabCluster
-from aurora_lab.course.scenarios.replays import keep_for_replay, steps
-from aurora_lab.course.scenarios.trials import SEEDS, TABLE
+from aurora_lab.course.scenarios.replays import format_steps, register_replay
+from aurora_lab.course.scenarios.trials import CREATE_TRIALS_SQL, SEEDS
 from aurora_lab.emulator.controlplane.home import Home, default_home
 
 if TYPE_CHECKING:
-    from aurora_lab.course.scenarios.trials import RandomCuts
+    from aurora_lab.course.scenarios.random_cuts import RandomCuts
 
-DATABASE = "drill"
-"""The program's own database. Each drill begins with an empty one."""
-REPLAY = "replay"
-"""The same for a replay: the check still has to look at the drill."""
+DRILL_DATABASE = "drill"
+"""The program's database. It is recreated for each drill."""
+REPLAY_DATABASE = "replay"
+"""Replays use a separate database, because the check still needs the drill's data."""
 
 
 class DrilledCluster(LabCluster):
-    """A cluster that breaks while somebody's program writes to it."""
+    """A cluster on which faults are injected while a learner's program writes to it."""
 
     def drill(self, program: str, *incidents: str) -> None:
-        """Run a program in Python while these things happen to the cluster, and say how the program took them.
+        """Run a Python program while these incidents happen to the cluster, and report how it handled them.
 
-        The incidents are those of `aurora-lab drill --list`, without those that change a cluster for good. The first
-        mistake ends the drill. After a `cut`, whoever got so far has 20 more at random moments.
+        The incidents are those of `aurora-lab drill --list`, except those that change a cluster permanently. The
+        drill stops at the program's first mistake. If it includes `cut`, a program that passes gets 20 more cuts at
+        random times.
         """
-        cuts = self._send(program, DATABASE, incidents, SEEDS if "cut" in incidents else ())
+        cuts = self._run_drill(program, DRILL_DATABASE, incidents, SEEDS if "cut" in incidents else ())
         if cuts is None:
             return
-        self._note_cuts(cuts)
-        keep_for_replay(lambda seed: self._send_again(program, seed))
-        if unlucky := [seed for seed, held in cuts.came_through.items() if not held]:
-            to_stdout(f"\nThat was seed {unlucky[0]}. Replay it: lab.replay({unlucky[0]})")
+        self._record_cuts(cuts)
+        register_replay(lambda seed: self._replay_drill(program, seed))
+        if failed_seeds := [seed for seed, passed in cuts.passed_by_seed.items() if not passed]:
+            print_line(f"\nThat was seed {failed_seeds[0]}. Replay it: lab.replay({failed_seeds[0]})")
 
-    def _send_again(self, program: str, seed: int) -> None:
-        if cuts := self._send(program, REPLAY, (), [seed]):
-            to_stdout(f"\n{steps(cuts.told)}")
+    def _replay_drill(self, program: str, seed: int) -> None:
+        if cuts := self._run_drill(program, REPLAY_DATABASE, (), [seed]):
+            print_line(f"\n{format_steps(cuts.steps)}")
 
-    def _note_cuts(self, cuts: RandomCuts) -> None:
-        """Keep for the check what no row tells: whether the program went on after each cut."""
+    def _record_cuts(self, cuts: RandomCuts) -> None:
+        """Record for the check whether the program recovered from each cut. Its own rows don't show that."""
         import psycopg  # noqa: PLC0415
 
         query = "insert into trials (seed, ended) values (%s, case when %s then clock_timestamp() end)"
-        login = {"host": self.about()["Endpoint"], "dbname": DATABASE, **self._managed(self.about())}
+        login = {
+            "host": self.about()["Endpoint"],
+            "dbname": DRILL_DATABASE,
+            **self._managed_password_params(self.about()),
+        }
         with psycopg.connect(**login) as session:
-            session.execute(TABLE)
-            session.cursor().executemany(query, list(cuts.came_through.items()))
+            session.execute(CREATE_TRIALS_SQL)
+            session.cursor().executemany(query, list(cuts.passed_by_seed.items()))
 
-    def _send(
+    def _run_drill(
         self, program: str, database: str, incidents: Sequence[str], seeds: Sequence[int]
     ) -> RandomCuts | None:
-        # It takes as long to load as the rest of the lab.
-        from aurora_lab.course.scenarios.own_drill import KNOWN, LearnersCluster, send_through  # noqa: PLC0415
+        # Imported late, because the drill takes as long to import as the rest of the lab.
+        from aurora_lab.course.scenarios.drill_runner import (  # noqa: PLC0415
+            ALLOWED_INCIDENTS,
+            NotebookCluster,
+            run_cell_drill,
+        )
         from aurora_lab.testing.cluster import Login  # noqa: PLC0415
 
-        if not (incidents or seeds) or not KNOWN.keys() >= set(incidents):
-            to_stdout(f"What should happen to {self.name}? One or more of: {', '.join(KNOWN)}.")
+        if not (incidents or seeds) or not ALLOWED_INCIDENTS.keys() >= set(incidents):
+            print_line(f"What should happen to {self.name}? One or more of: {', '.join(ALLOWED_INCIDENTS)}.")
             return None
         self.settle()
         if len(self.instances()) < 2:
-            to_stdout(
+            print_line(
                 f"{self.name} needs a second instance that can take over. Add one, and run this cell again:\n"
                 f'lab.cluster("{self.name}").add("{self.name}-9", "us-west-2b")'
             )
@@ -73,19 +82,19 @@ class DrilledCluster(LabCluster):
         self.ask(f"create database {database}")
         home = Home(default_home())
         home.region = self._region or ""
-        password = self._managed(self.about()).get("password", os.environ["PGPASSWORD"])
+        password = self._managed_password_params(self.about()).get("password", os.environ["PGPASSWORD"])
         login = Login(os.environ["PGUSER"], password, database)
-        return send_through(program, LearnersCluster(home, self.name, login), incidents, seeds)
+        return run_cell_drill(program, NotebookCluster(home, self.name, login), incidents, seeds)
 
 
-def drill_cell(cluster: Callable[[str], DrilledCluster]) -> Callable[[str, str], None]:
-    """The `%%drill` cell magic: the rest of its first line names a cluster, and what happens to it."""
+def build_drill_magic(get_cluster: Callable[[str], DrilledCluster]) -> Callable[[str, str], None]:
+    """Return the `%%drill` cell magic. Its first line names a cluster, followed by incidents."""
 
     def drill(line: str, program: str) -> None:
         name, *incidents = line.split() or [""]
         if name:
-            cluster(name).drill(program, *incidents)
+            get_cluster(name).drill(program, *incidents)
         else:
-            to_stdout("The first line names a cluster, and what happens to it, as in: %%drill toll crash")
+            print_line("The first line names a cluster, and what happens to it, as in: %%drill toll crash")
 
     return drill

@@ -1,4 +1,4 @@
-"""What lessons do to a cluster to see what its clients see: pay at a gate while the writer dies."""
+"""Injects faults into a cluster, and records what a client experiences meanwhile."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from collections.abc import Callable
 from threading import Thread, Timer
 from typing import Any
 
-from aurora_lab.course.cards import Card, Mood
+from aurora_lab.course.cards import Card, Status
+from aurora_lab.course.output import print_line
 from aurora_lab.course.places import CourseError
-from aurora_lab.course.real_aws.cells import to_stdout
-from aurora_lab.course.scenarios import cluster as lab_global
+from aurora_lab.course.scenarios import global_database
 from aurora_lab.course.scenarios.cluster import LabCluster
-from aurora_lab.course.waiting import left_after, signs_of
+from aurora_lab.course.waiting import cluster_progress_probe, poll_while_pending
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.controlplane.lab_api.fault_requests import (
@@ -24,193 +24,201 @@ from aurora_lab.emulator.controlplane.lab_api.fault_requests import (
 )
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
-HEAD_START = 0.5
-"""Seconds before an incident, in which all is well."""
-CALM_TRIES = 40
-"""A watch ends after this many successful tries in a row."""
-PAUSE = 0.02
-QUIET_SECONDS, TROUBLED_SECONDS = 5.0, 20.0
-"""How long a watch goes on if nothing breaks, and if something is broken and nothing moves."""
-OVERTIME_SECONDS = 10.0
-"""How long nothing may move if an incident outlasts the watch: one that waits for an AZ that is out never ends."""
-NODES = ("a1", "b1", "c1")
-"""One storage node in each AZ: without them no commit has its quorum."""
-STORED_SECONDS = 10.0
-ON_THE_NODES = """select
+INCIDENT_DELAY_SECONDS = 0.5
+"""How long the client runs undisturbed before the incident."""
+RECOVERED_ATTEMPTS = 40
+"""A watch ends after this many consecutive successful attempts."""
+ATTEMPT_PAUSE_SECONDS = 0.02
+NO_ERROR_SECONDS, OUTAGE_STALL_SECONDS = 5.0, 20.0
+"""How long a watch lasts if no attempt fails, and its stall timeout while attempts are failing."""
+INCIDENT_STALL_SECONDS = 10.0
+"""Stall timeout for an incident that outlasts the watch. One that waits for a failed AZ never ends."""
+QUORUM_BLOCKING_NODES = ("a1", "b1", "c1")
+"""One storage node in each AZ. Without these three, no commit reaches its quorum."""
+COMMIT_STORED_SECONDS = 10.0
+COMMIT_STORED_SQL = """select
   exists (select from pg_stat_activity where wait_event = 'SyncRep') and
   (select count(*) > 2 from aurora_lab_storage_nodes() where scl >= pg_current_wal_lsn())"""
 
 
-FAULT = "fault: "
-caused: list[str] = []
-"""The faults that this kernel has caused: two incidents may look the same to a client."""
+FAULT_PREFIX = "fault: "
+injected_faults: list[str] = []
+"""The faults that this kernel has injected. Checks need them, because two incidents may look alike to a client."""
 
 
-def cause(home: Home, kind: str, name: str, action: str | None, cluster: str | None) -> Card:
-    """Break something, as `lab.fault` does. Raises CourseError, RegionError."""
+def inject_fault(home: Home, kind: str, name: str, action: str | None, cluster: str | None) -> Card:
+    """Inject or undo a fault, as `lab.fault` does. Raise CourseError or RegionError."""
     if kind not in DEFAULT_ACTIONS:
         raise CourseError(f"A fault must be one of {', '.join(DEFAULT_ACTIONS)}.")
     if action not in (None, *ACTION_DESCRIPTIONS):
         raise CourseError(f"The action must be one of {', '.join(ACTION_DESCRIPTIONS)}.")
     if kind == "region" and action != "undo":
-        lab_global.let_writers_arrive(name)
-    caused.append(f"{kind} {name}")
+        global_database.wait_for_global_switchovers(name)
+    injected_faults.append(f"{kind} {name}")
     return Card(
-        Mood.NOTE,
+        Status.INFO,
         format_fault_result(
             client.call_lab_api(home, "fault", build_fault_request(kind, name, action, cluster))
         ),
     )
 
 
-class Tries(list[tuple[float, str]]):
-    """The result of each try of a client: seconds since the incident, and the error, or ''."""
+class Attempts(list[tuple[float, str]]):
+    """A client's attempts, each as (seconds since the incident, error). The error is "" after a success."""
 
     faults: tuple[str, ...] = ()
-    """What was broken on purpose meanwhile."""
+    """The faults that were injected during the attempts."""
 
     @property
     def story(self) -> str:
-        """The faults and the errors, for a check."""
-        return "\n".join([*(f"{FAULT}{each}" for each in self.faults), str(self)])
+        """The faults and the errors as text, for a check to read."""
+        return "\n".join([*(f"{FAULT_PREFIX}{fault}" for fault in self.faults), str(self)])
 
     @property
     def gap(self) -> float:
-        """The longest time without a try that worked, in seconds."""
+        """The downtime: the longest time without a successful attempt, in seconds."""
         from aurora_lab.testing.pulse import longest_gap  # noqa: PLC0415 - it imports psycopg
 
-        worked = [at for at, error in self if not error]
-        return round(longest_gap([*worked, *(at for at, _ in self[-1:])]), 2)  # it may not be over
+        success_times = [at for at, error in self if not error]
+        return round(
+            longest_gap([*success_times, *(at for at, _ in self[-1:])]), 2
+        )  # the outage may be ongoing
 
     def __str__(self) -> str:
-        count = Counter(error for _, error in self if error)
-        return "\n".join(f"{many:4} × {error}" for error, many in count.items()) or "no errors"
+        counts = Counter(error for _, error in self if error)
+        return "\n".join(f"{count:4} × {error}" for error, count in counts.items()) or "no errors"
 
 
-class PlainClient:
-    """A client that keeps the connection that `connect()` opened, and opens a new one after an error."""
+class ReconnectingClient:
+    """A client that keeps the connection from `connect()`, and opens a new one after an error."""
 
     def __init__(self, connect: Callable[[], Any], query: str, *values: Any) -> None:
         self._connect, self._query, self._values = connect, query, values
         self._session: Any = None
 
-    def try_once(self) -> str:
-        """Run the query; the error, or ''."""
-        import psycopg  # noqa: PLC0415 - `from aurora_lab import lab` must not wait for it
+    def attempt_query(self) -> str:
+        """Run the query once. Return the error message, or "" on success."""
+        import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
 
         try:
             self._session = self._session or self._connect()
             self._session.execute(self._query, self._values)
-        except psycopg.Error as problem:
+        except psycopg.Error as error:
             self.close()
-            return short(problem)
+            return summarize_error(error)
         return ""
 
     def close(self) -> None:
-        """Close its connection, if it has one."""
         if self._session:
             self._session.close()
             self._session = None
 
 
 class WatchedCluster(LabCluster):
-    """A cluster whose clients are watched while something happens to it."""
+    """A cluster that can inject faults, and record their effect on a client."""
 
     def __init__(
         self, name: str, region: str | None, dns_ttl: Callable[[], float], fault: Callable[..., object]
     ) -> None:
-        """`fault` breaks something, as `lab.fault` does."""
+        """`fault` injects a fault, as `lab.fault` does."""
         super().__init__(name, region, dns_ttl)
         self._fault = fault
 
     def watch(
         self, connect: Callable[[], Any], incident: Callable[[], object] | object, query: str, *values: Any
-    ) -> Tries:
-        """Run a query again and again while an incident happens, half a second after the first.
+    ) -> Attempts:
+        """Run a query repeatedly, start `incident` after half a second, and return the attempts.
 
-        The client is a plain one: it keeps the connection that `connect()` opened. After an error it opens a new one
-        and goes on with the next try. The watch ends when the query has worked again for a while.
+        The client keeps the connection from `connect()`. After an error, it opens a new one for the next attempt. The
+        watch ends once the query has been succeeding again for a while.
         """
-        tries = Tries()
+        attempts = Attempts()
         if not callable(incident):
-            to_stdout("The incident must be a function: write lambda: before the call.")
-            return tries
+            print_line("The incident must be a function: write lambda: before the call.")
+            return attempts
         self.settle()
-        earlier = len(caused)
-        client, calm, failed = PlainClient(connect, query, *values), 0, False
-        begun = time.monotonic() + HEAD_START
-        trouble = Timer(HEAD_START, incident)
-        trouble.daemon = True
-        trouble.start()
-        quiet_until, patience = begun + QUIET_SECONDS, StallTimeout(HEAD_START + TROUBLED_SECONDS)
-        signs = signs_of(self.rds, self.name)
-        patience.expired(signs())
-        while calm < CALM_TRIES:
-            if not failed and (now := time.monotonic()) >= quiet_until:
-                if not trouble.is_alive() and self.about()["Status"] == "available":
+        earlier_fault_count = len(injected_faults)
+        client, successes, has_failed = ReconnectingClient(connect, query, *values), 0, False
+        incident_at = time.monotonic() + INCIDENT_DELAY_SECONDS
+        incident_timer = Timer(INCIDENT_DELAY_SECONDS, incident)
+        incident_timer.daemon = True
+        incident_timer.start()
+        no_error_deadline, timeout = (
+            incident_at + NO_ERROR_SECONDS,
+            StallTimeout(INCIDENT_DELAY_SECONDS + OUTAGE_STALL_SECONDS),
+        )
+        progress = cluster_progress_probe(self.rds, self.name)
+        timeout.expired(progress())
+        while successes < RECOVERED_ATTEMPTS:
+            if not has_failed and (now := time.monotonic()) >= no_error_deadline:
+                if not incident_timer.is_alive() and self.about()["Status"] == "available":
                     break
-                quiet_until = now + 1.0  # on a busy machine, it may only be beginning
-            error = client.try_once()
-            failed = failed or bool(error)
-            tries.append((time.monotonic() - begun, error))
-            calm = calm + 1 if failed and not error else 0
-            # Only then is the cluster looked at: the client would feel it.
-            if patience.expired((error, calm)) and patience.expired(signs()):
+                no_error_deadline = now + 1.0  # on a busy machine, the incident may only be starting
+            error = client.attempt_query()
+            has_failed = has_failed or bool(error)
+            attempts.append((time.monotonic() - incident_at, error))
+            successes = successes + 1 if has_failed and not error else 0
+            # Probe the cluster only once the client has stalled, because a probe delays the client.
+            if timeout.expired((error, successes)) and timeout.expired(progress()):
                 break
-            time.sleep(PAUSE)
+            time.sleep(ATTEMPT_PAUSE_SECONDS)
         client.close()
-        going_on = "The incident isn't over yet. Is it waiting for something in an AZ that's down?"
-        left_after(lambda: going_on if trouble.is_alive() else "", OVERTIME_SECONDS, signs)
+        reason = "The incident isn't over yet. Is it waiting for something in an AZ that's down?"
+        poll_while_pending(
+            lambda: reason if incident_timer.is_alive() else "", INCIDENT_STALL_SECONDS, progress
+        )
         self.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.name)
-        tries.faults = tuple(caused[earlier:])
-        return tries
+        attempts.faults = tuple(injected_faults[earlier_fault_count:])
+        return attempts
 
-    def show(self, **watched: Tries) -> None:
-        """Plot what `watch` returned, a row for each name: dots are tries that worked, crosses are errors."""
+    def show(self, **watched: Attempts) -> None:
+        """Plot results of `watch`, one row per keyword. Dots are successful attempts, and crosses are errors."""
         import matplotlib.pyplot as plt  # noqa: PLC0415
 
         _, axes = plt.subplots(figsize=(9, 0.9 + 0.45 * len(watched)), layout="tight")
-        looks = {"worked": ("tab:blue", "o", 14), "error": ("black", "x", 34)}
-        for row, tries in enumerate(watched.values()):
-            for label, (color, mark, size) in looks.items():
-                found = [at for at, error in tries if bool(error) == (label == "error")]
+        styles = {"worked": ("tab:blue", "o", 14), "error": ("black", "x", 34)}
+        for row, attempts in enumerate(watched.values()):
+            for label, (color, marker, size) in styles.items():
+                times = [at for at, error in attempts if bool(error) == (label == "error")]
                 name = label if row == 0 else None
-                axes.scatter(found, [row] * len(found), s=size, c=color, marker=mark, lw=1.2, label=name)
+                axes.scatter(times, [row] * len(times), s=size, c=color, marker=marker, lw=1.2, label=name)
         axes.axvline(0, c="gray", ls=":")
         axes.set(yticks=range(len(watched)), yticklabels=watched, xlabel="seconds since the incident")
         axes.set_ylim(len(watched) - 0.5, -0.5)
         plt.show()
 
     def lose_answer(self, commit: Callable[..., object], *values: Any) -> None:
-        """Call `commit(*values)`, and kill the writer once the storage nodes have the commit, before it says so.
+        """Call `commit(*values)`, and kill the writer after the commit is stored but before it is acknowledged.
 
-        Three of the six storage nodes hang meanwhile: without them a commit waits.
+        Three of the six storage nodes are paused meanwhile, so the commit waits for its quorum.
         """
         self.settle()
-        self._nodes("pause")
-        sending = Thread(target=commit, args=values)
-        sending.start()
-        none = "No commit is waiting for the storage nodes."
-        if left_after(lambda: "" if self.ask(ON_THE_NODES) == [(True,)] else none, STORED_SECONDS):
-            to_stdout(f"{none} Run this cell again.")
+        self._apply_to_quorum_nodes("pause")
+        commit_thread = Thread(target=commit, args=values)
+        commit_thread.start()
+        reason = "No commit is waiting for the storage nodes."
+        if poll_while_pending(
+            lambda: "" if self.ask(COMMIT_STORED_SQL) == [(True,)] else reason, COMMIT_STORED_SECONDS
+        ):
+            print_line(f"{reason} Run this cell again.")
         self.kill()
-        self._nodes("undo")
-        sending.join()
+        self._apply_to_quorum_nodes("undo")
+        commit_thread.join()
 
     def kill(self) -> None:
         """Kill the writer, as `lab.fault("instance", NAME)` does."""
-        self._break("instance", self.writer())
+        self._inject_fault("instance", self.writer())
 
-    def _nodes(self, action: str) -> None:
-        for node in NODES:
-            self._break("storage-node", node, action, self.name)
+    def _apply_to_quorum_nodes(self, action: str) -> None:
+        for node in QUORUM_BLOCKING_NODES:
+            self._inject_fault("storage-node", node, action, self.name)
 
-    def _break(self, *what: str) -> None:
-        card = self._fault(*what)
-        if getattr(card, "mood", None) is Mood.FAIL:
-            to_stdout(str(card))
+    def _inject_fault(self, *args: str) -> None:
+        card = self._fault(*args)
+        if getattr(card, "status", None) is Status.FAIL:
+            print_line(str(card))
 
 
-def short(error: BaseException) -> str:
-    """The first line of an error, without the address."""
+def summarize_error(error: BaseException) -> str:
+    """Return the first line of an error message, without the server's address."""
     return str(error).splitlines()[0].split("failed: ")[-1] if str(error) else type(error).__name__

@@ -1,4 +1,4 @@
-"""Lesson 10's ticket shop: fans visit it, offices sell while its writer moves, and a Region goes dark."""
+"""Lesson 10's scenario: a ticket shop on a global database, with replica lag, switchovers and a Region outage."""
 
 from __future__ import annotations
 
@@ -13,165 +13,190 @@ from typing import Any
 import psycopg
 from botocore.exceptions import ClientError
 
-from aurora_lab.course.real_aws.cells import to_stdout
-from aurora_lab.course.scenarios.cluster import ASK_SECONDS, LabCluster
-from aurora_lab.course.scenarios.incidents import cause
-from aurora_lab.course.waiting import insist
+from aurora_lab.course.output import print_line
+from aurora_lab.course.scenarios.cluster import QUERY_RETRY_SECONDS, LabCluster
+from aurora_lab.course.scenarios.incidents import inject_fault
+from aurora_lab.course.waiting import query_with_retry
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home, default_home
 from aurora_lab.emulator.runtime.timeouts import wait_until
+from aurora_lab.moved import old_names
 
 Sell = Callable[[str, str], int]
 """The lesson's `sell(host, fan)`, which returns the seat."""
 
-WORLD, HOME, HOME_REGION = "tickets", "oregon", "us-west-2"
-SLOW_DAY = 1000
-"""Milliseconds that a sale takes to the other Region."""
-TRIES, PAUSE = 5, 0.08
-"""How often each office tries to sell at least, before a move and after it; and the seconds between two tries."""
-STEP, COLUMNS = 0.2, 80
-"""Seconds for each mark of an office's line, unless it would get longer than this."""
-RECEIPTS, LAST_MOMENT = 30, 8
-"""The sales of Saturday, and those of them that come just before the lights go out."""
+GLOBAL_CLUSTER, HOME_CLUSTER, HOME_REGION = "tickets", "oregon", "us-west-2"
+HIGH_LAG_MS = 1000
+"""The replication lag to the other Region on a slow day."""
+MIN_ATTEMPTS, ATTEMPT_PAUSE_SECONDS = 5, 0.08
+"""Each office attempts this many sales before a switchover and after it, with this pause in between."""
+COLUMN_SECONDS, MAX_COLUMNS = 0.2, 80
+"""The time per column of a sales timeline. It grows if the timeline would have too many columns."""
+SATURDAY_SALES, UNREPLICATED_SALES = 30, 8
+"""The number of sales on Saturday, and how many of them happen just before the outage."""
 
 
-class NotNowError(Exception):
-    """A scene can't be played like this; the message says what to do."""
+class ScenarioError(Exception):
+    """The scenario can't run with these arguments or in this state. The message says what to do."""
 
     def _render_traceback_(self) -> list[str]:
-        """What IPython shows: the sentence alone."""
+        """Make IPython show the message without a traceback."""
         return [f"\x1b[31mNot now\x1b[0m: {self}"]
 
 
-def evening(fans: Sequence[str], buy: Callable[[str], Any], my_seats: Callable[[str], Any]) -> dict[str, Any]:
-    """On a slow day, all fans look at their page. Then each buys a ticket, and looks again right away."""
+def run_fan_visits(
+    fans: Sequence[str], buy: Callable[[str], Any], my_seats: Callable[[str], Any]
+) -> dict[str, Any]:
+    """Under high replication lag, let all fans view their pages. Then each buys a ticket and reloads at once."""
 
     def visit(fan: str) -> dict[str, Any]:
-        begun = time.monotonic()
+        visit_started_at = time.monotonic()
         bought = buy(fan)
-        return {"bought": bought, "shown": my_seats(fan), "seconds": round(time.monotonic() - begun, 2)}
+        return {
+            "bought": bought,
+            "shown": my_seats(fan),
+            "seconds": round(time.monotonic() - visit_started_at, 2),
+        }
 
-    with _slow_day(), ThreadPoolExecutor(len(fans)) as pool:
-        began = time.time()
+    with _high_replication_lag(), ThreadPoolExecutor(len(fans)) as pool:
+        started_at = time.time()
         list(pool.map(my_seats, fans))
-        looked = time.time()
+        first_views_ended_at = time.time()
         pages = list(pool.map(visit, fans))
     for fan, page in zip(fans, pages, strict=True):
-        bought, shown, seconds = page.values()
-        to_stdout(f"{fan:8} has bought {bought}; the page shows {shown} after {seconds} s")
-    return {"began": began, "looked": looked, "pages": pages}
+        bought, seats, seconds = page.values()
+        print_line(f"{fan:8} has bought {bought}; the page shows {seats} after {seconds} s")
+    return {"began": started_at, "looked": first_views_ended_at, "pages": pages}
 
 
+@old_names(work="sell_until_closed")
 @dataclass(slots=True)
-class Office:
-    """A box office, which keeps trying to sell through one host name."""
+class BoxOffice:
+    """A client that keeps trying to sell seats through one host name."""
 
     name: str
     host: str
-    tries: list[tuple[float, bool]] = field(default_factory=list)
-    """When each one began, and whether it sold a seat."""
+    attempts: list[tuple[float, bool]] = field(default_factory=list)
+    """The start time of each attempt, and whether it sold a seat."""
 
-    def work(self, sell: Sell, closed: Event) -> None:
-        while not closed.wait(PAUSE):
-            begun = time.monotonic()
+    def sell_until_closed(self, sell: Sell, closed: Event) -> None:
+        while not closed.wait(ATTEMPT_PAUSE_SECONDS):
+            started_at = time.monotonic()
             try:
                 sell(self.host, self.name)
             except psycopg.Error:
-                self.tries.append((begun, False))
+                self.attempts.append((started_at, False))
             else:
-                self.tries.append((begun, True))
+                self.attempts.append((started_at, True))
 
 
-def offices(clusters: Sequence[LabCluster], sell: Sell, change: Callable[[], object], **hosts: str) -> None:
-    """Sell at each office while `change` is made, and draw when they sold. Raises NotNowError, StillWaitingError."""
+def sell_during_switchover(
+    clusters: Sequence[LabCluster], sell: Sell, change: Callable[[], object], **hosts: str
+) -> None:
+    """Sell at each office while `change()` runs, and print a timeline of the sales.
+
+    Raise ScenarioError or StillWaitingError.
+    """
     if not callable(change):
-        raise NotNowError("`offices` makes the move itself, so give it a function: `lambda: move(...)`.")
+        raise ScenarioError("`offices` makes the move itself, so give it a function: `lambda: move(...)`.")
     if not hosts or not all(isinstance(host, str) for host in hosts.values()):
-        raise NotNowError("Each office needs a host name, as in `bend=OREGON, cork=WORLD`.")
-    _settle(clusters)
-    world = _world(clusters[0])
-    # The check tells this run from earlier ones by it.
-    _ask(
-        world["Endpoint"],
+        raise ScenarioError("Each office needs a host name, as in `bend=OREGON, cork=WORLD`.")
+    _wait_until_all_available(clusters)
+    global_cluster = _describe_global_cluster(clusters[0])
+    # The check uses this row to distinguish this run from earlier ones.
+    _query(
+        global_cluster["Endpoint"],
         "create table if not exists shifts (at timestamptz); insert into shifts select now()",
     )
-    open_now = [Office(name, host) for name, host in hosts.items()]
-    closed, begun = Event(), time.monotonic()
-    to_stdout("The offices are selling, and the writer is about to move.")
+    box_offices = [BoxOffice(name, host) for name, host in hosts.items()]
+    closed, started_at = Event(), time.monotonic()
+    print_line("The offices are selling, and the writer is about to move.")
     try:
-        with ThreadPoolExecutor(len(open_now)) as pool:
-            working = [pool.submit(office.work, sell, closed) for office in open_now]
+        with ThreadPoolExecutor(len(box_offices)) as pool:
+            futures = [pool.submit(office.sell_until_closed, sell, closed) for office in box_offices]
             try:
-                _let_them_try(open_now)
-                _make(change)
-                _settle(clusters)
-                _let_them_try(open_now)
+                _wait_for_attempts(box_offices)
+                _apply_change(change)
+                _wait_until_all_available(clusters)
+                _wait_for_attempts(box_offices)
             finally:
                 closed.set()
-        for each in working:
-            each.result()
+        for future in futures:
+            future.result()
     finally:
-        to_stdout(
-            lines({office.name: [at - begun for at, sold in office.tries if sold] for office in open_now})
+        print_line(
+            format_sales_timeline(
+                {
+                    office.name: [at - started_at for at, sold in office.attempts if sold]
+                    for office in box_offices
+                }
+            )
         )
-    now = _writer(_world(clusters[0]))
-    to_stdout(f"The writer is {'still ' if now == _writer(world) else ''}{now}.")
+    writer = _primary_cluster_name(_describe_global_cluster(clusters[0]))
+    print_line(
+        f"The writer is {'still ' if writer == _primary_cluster_name(global_cluster) else ''}{writer}."
+    )
 
 
-def lines(sales: Mapping[str, Sequence[float]]) -> str:
-    """A line for each office, with a `#` where it sold. `sales`: the seconds at which it did."""
-    end = max((at for each in sales.values() for at in each), default=0.0)
-    step = max(STEP, end / (COLUMNS - 1))
-    marks = {name: {int(at / step) for at in each} for name, each in sales.items()}
+def format_sales_timeline(sales: Mapping[str, Sequence[float]]) -> str:
+    """Return one line per office, with a `#` for each sale. `sales` maps offices to sale times in seconds."""
+    end = max((at for times in sales.values() for at in times), default=0.0)
+    step = max(COLUMN_SECONDS, end / (MAX_COLUMNS - 1))
+    marks = {name: {int(at / step) for at in times} for name, times in sales.items()}
     return "\n".join(
         f"{name:5} " + "".join("#" if column in sold else "." for column in range(int(end / step) + 1))
         for name, sold in marks.items()
     )
 
 
-def saturday(cluster: LabCluster, sell: Sell) -> dict[int, str]:
-    """Sell 30 seats on a slow day, then take Oregon down. Returns the receipts: seat and fan. Raises NotNowError."""
+def sell_until_region_outage(cluster: LabCluster, sell: Sell) -> dict[int, str]:
+    """Sell 30 seats under high replication lag, then take Oregon down. Return the fan for each sold seat.
+
+    Raise ScenarioError unless Oregon has the writer.
+    """
     cluster.settle()
-    world, home = _world(cluster), Home(default_home())
-    if _writer(world) != HOME:
-        raise NotNowError(
-            f"Saturday begins with the writer in Oregon, but `{_writer(world)}` writes. Is the move back in 10.3 still "
+    global_cluster, home = _describe_global_cluster(cluster), Home(default_home())
+    if _primary_cluster_name(global_cluster) != HOME_CLUSTER:
+        raise ScenarioError(
+            f"Saturday begins with the writer in Oregon, but `{_primary_cluster_name(global_cluster)}` writes. "
+            "Is the move back in 10.3 still "
             "missing? Run `move(oregon)`, then this cell again. If Oregon is dark already, just go on."
         )
     receipts = {}
-    with _slow_day():
+    with _high_replication_lag():
         try:
-            for number in range(1, RECEIPTS + 1):
-                if number == RECEIPTS - LAST_MOMENT + 1:
-                    # A busy machine takes more than a second to kill a Region, and everything would arrive meanwhile.
-                    cause(home, "network", HOME_REGION, "cut", None)
-                receipts[sell(world["Endpoint"], f"fan {number}")] = f"fan {number}"
-                time.sleep(0.1 if number < RECEIPTS - LAST_MOMENT else 0)
-            cause(home, "region", HOME_REGION, "kill", None)
+            for number in range(1, SATURDAY_SALES + 1):
+                if number == SATURDAY_SALES - UNREPLICATED_SALES + 1:
+                    # Cut the network first. A busy machine takes over a second to kill a Region, and all sales would
+                    # be replicated meanwhile.
+                    inject_fault(home, "network", HOME_REGION, "cut", None)
+                receipts[sell(global_cluster["Endpoint"], f"fan {number}")] = f"fan {number}"
+                time.sleep(0.1 if number < SATURDAY_SALES - UNREPLICATED_SALES else 0)
+            inject_fault(home, "region", HOME_REGION, "kill", None)
         finally:
-            cause(home, "network", HOME_REGION, "undo", None)
-    to_stdout(
+            inject_fault(home, "network", HOME_REGION, "undo", None)
+    print_line(
         f"{len(receipts)} fans have a receipt, for seats {min(receipts)} to {max(receipts)}. Oregon is dark."
     )
     return receipts
 
 
-def copy_old_sales(old: str, shop: str) -> None:
-    """Copy `sales` from one host into `old_sales` at the other, and note how `sales` is there for `start_over`."""
-    ((rows,),) = _ask(old, "select json_agg(sales)::text from sales")
-    _ask(
-        shop,
+def copy_old_sales(source_host: str, target_host: str) -> None:
+    """Copy `sales` from one host into `old_sales` on another, and save the target's `sales` for `reset_sales`."""
+    ((rows,),) = _query(source_host, "select json_agg(sales)::text from sales")
+    _query(
+        target_host,
         """create table if not exists sorry (seat int, fan text);
         create table if not exists sunday as table sales;
         drop table if exists old_sales; create table old_sales (like sales)""",
     )
-    _ask(shop, "insert into old_sales select * from json_populate_recordset(null::sales, %s)", rows)
+    _query(target_host, "insert into old_sales select * from json_populate_recordset(null::sales, %s)", rows)
 
 
-def start_over(shop: str) -> None:
-    """Take back what an earlier try has done to Saturday's seats, and empty `sorry`."""
-    _ask(
-        shop,
+def reset_sales(host: str) -> None:
+    """Undo an earlier attempt's changes to Saturday's seats, and empty the table `sorry`."""
+    _query(
+        host,
         """delete from sorry;
         delete from sales where seat in (select seat from old_sales union select seat from sunday)
           or fan in (select fan from (table old_sales except table sunday) lost);
@@ -180,49 +205,56 @@ def start_over(shop: str) -> None:
 
 
 @contextmanager
-def _slow_day() -> Iterator[None]:
-    """The copy is a second behind, whichever cells have set the lag in the meantime."""
+def _high_replication_lag() -> Iterator[None]:
+    """Set the global replication lag to one second during the block, whatever other cells have set."""
     home = Home(default_home())
-    usual = client.region_status(home)["global_lag_ms"]
-    client.call_lab_api(home, "global-lag", {"milliseconds": SLOW_DAY})
+    previous_lag_ms = client.region_status(home)["global_lag_ms"]
+    client.call_lab_api(home, "global-lag", {"milliseconds": HIGH_LAG_MS})
     try:
         yield
     finally:
-        client.call_lab_api(home, "global-lag", {"milliseconds": usual})
+        client.call_lab_api(home, "global-lag", {"milliseconds": previous_lag_ms})
 
 
-def _settle(clusters: Sequence[LabCluster]) -> None:
-    """Wait for the old writer, too: until it follows, the next move would be refused."""
+def _wait_until_all_available(clusters: Sequence[LabCluster]) -> None:
+    """Wait for every cluster, including the old primary. Until it replicates again, a switchover is refused."""
     for cluster in clusters:
         cluster.settle()
 
 
-def _let_them_try(open_now: Sequence[Office]) -> None:
-    """Wait until each office has had its tries from now on, however long a busy machine takes for them."""
+def _wait_for_attempts(box_offices: Sequence[BoxOffice]) -> None:
+    """Wait until each office has made MIN_ATTEMPTS more attempts, however long a busy machine takes."""
     since = time.monotonic()
 
-    def fewest() -> int:
-        return min(sum(at > since for at, _ in office.tries) for office in open_now)
+    def fewest_attempts() -> int:
+        return min(sum(at > since for at, _ in office.attempts) for office in box_offices)
 
-    wait_until(lambda: fewest() >= TRIES and time.monotonic() > since + 1, ASK_SECONDS, PAUSE, fewest)
+    wait_until(
+        lambda: fewest_attempts() >= MIN_ATTEMPTS and time.monotonic() > since + 1,
+        QUERY_RETRY_SECONDS,
+        ATTEMPT_PAUSE_SECONDS,
+        fewest_attempts,
+    )
 
 
-def _make(change: Callable[[], object]) -> None:
-    # A cell with both trips is often run when the first one has been made already.
+def _apply_change(change: Callable[[], object]) -> None:
+    # Learners often run a cell with both switchovers when the first one is already done.
     try:
         change()
     except ClientError as error:
-        to_stdout(f"The move was refused: {error.response['Error']['Message']}")
+        print_line(f"The move was refused: {error.response['Error']['Message']}")
 
 
-def _ask(host: str, statements: str, *values: Any) -> list[tuple[Any, ...]]:
-    return insist(lambda: {"host": host}, statements, values, ASK_SECONDS) or []
+def _query(host: str, statements: str, *values: Any) -> list[tuple[Any, ...]]:
+    return query_with_retry(lambda: {"host": host}, statements, values, QUERY_RETRY_SECONDS) or []
 
 
-def _world(cluster: LabCluster) -> dict[str, Any]:
-    return dict(cluster.rds.describe_global_clusters(GlobalClusterIdentifier=WORLD)["GlobalClusters"][0])
+def _describe_global_cluster(cluster: LabCluster) -> dict[str, Any]:
+    return dict(
+        cluster.rds.describe_global_clusters(GlobalClusterIdentifier=GLOBAL_CLUSTER)["GlobalClusters"][0]
+    )
 
 
-def _writer(world: Mapping[str, Any]) -> str:
-    arns = [item["DBClusterArn"] for item in world["GlobalClusterMembers"] if item["IsWriter"]]
+def _primary_cluster_name(global_cluster: Mapping[str, Any]) -> str:
+    arns = [item["DBClusterArn"] for item in global_cluster["GlobalClusterMembers"] if item["IsWriter"]]
     return str(arns[0]).rpartition(":")[2] if arns else "nobody"

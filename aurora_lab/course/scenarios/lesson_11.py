@@ -1,6 +1,6 @@
-"""`lab.rehearse(...)`: a `sell` of lesson 11 meets a rival who buys the seat at the last moment, up to five times.
+"""Lesson 11's scenario: tests a learner's `sell` against a rival who buys the same seat first, up to five times.
 
-The conflicts are the database's own. In a rush, it's chance how many a customer gets; here, the seed decides.
+The conflicts are real database conflicts. Under concurrent load their number is random; here, a seed selects it.
 """
 
 from __future__ import annotations
@@ -10,50 +10,52 @@ from contextlib import closing
 from functools import cached_property
 from typing import Any
 
-from aurora_lab.course.real_aws.cells import to_stdout, to_stdout_again
-from aurora_lab.course.scenarios.replays import keep_for_replay, steps
+from aurora_lab.course.output import overwrite_line, print_line
+from aurora_lab.course.scenarios.replays import format_steps, register_replay
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 Sale = Callable[[Any, str], object]
 Sell = Callable[[Any, Sale, str], object]
 
 SEEDS = range(1, 21)
-MOST_RIVALS = 5
-ALL_SECONDS = 15.0
-"""No further sale begins after that, where `sell` pauses for long. Nobody waits here for something to come, so that a
-sale is no sign of progress; but a second of a busy machine counts less."""
-TABLE = """create table if not exists trial (
+MAX_CONFLICTS = 5
+MAX_TRIALS_SECONDS = 15.0
+"""No sale starts after this time, which matters if `sell` has long backoffs.
+
+It limits the total time, so a sale doesn't count as progress. It is still stretched on a busy machine.
+"""
+CREATE_TRIAL_SQL = """create table if not exists trial (
   id uuid primary key default gen_random_uuid(), customer text, seat int, buyer text)"""
-KEEP = """insert into trial (customer, seat, buyer)
+SAVE_RESULTS_SQL = """insert into trial (customer, seat, buyer)
   select customer, seat, (select buyer from seat where number = payment.seat) from payment
   where customer like 'trial %'"""
-"""What the customers have paid for, and whose seat it is: the rush begins with empty tables."""
-FORGET = (
+"""Saves each customer's paid seats and their owners, because the lesson's rush then empties those tables."""
+UNDO_SALES_SQL = (
     "delete from payment where customer like 'trial %'",
     "update seat set buyer = null where buyer like 'trial %'",
 )
 RIVAL = "a rival"
 
 
-MORE_TRIES = 2
-"""How many sales a `sell` may begin after the one that nobody disturbs."""
+MAX_EXTRA_ATTEMPTS = 2
+"""How many attempts `sell` may start after the one without a conflict."""
 
 
-class NoEndError(BaseException):
-    """Ends a `sell` that goes on after its commit. An `except Exception` doesn't catch it."""
+class EndlessRetryError(BaseException):
+    """Stops a `sell` that keeps retrying after its commit. `except Exception` doesn't catch it."""
 
     def _render_traceback_(self) -> list[str]:
-        """What IPython shows: the sentence alone."""
+        """Make IPython show the message without a traceback."""
         return [str(self)]
 
 
-class Rehearsal:
-    """Sells to one customer for each seed."""
+class ConflictTrials:
+    """Runs a learner's `sell` for one customer per seed, and provokes write conflicts."""
 
     def __init__(self, sell: Sell, sale: Sale, connect: Callable[..., Any]) -> None:
         self._sell, self._sale, self._connect = sell, sale, connect
-        self.told: list[str] = []
-        """What happened in the last sale, a sentence for each step."""
+        self.steps: list[str] = []
+        """The steps of the last sale, one sentence each."""
 
     @cached_property
     def _rival(self) -> Any:
@@ -62,108 +64,110 @@ class Rehearsal:
     def close(self) -> None:
         self._rival.close()
 
-    def once(self, seed: int) -> str:
-        """Sell to the customer of this seed. Returns what is wrong in the end, or ''. Raises NoEndError."""
-        customer, left = f"trial {seed}", seed % (MOST_RIVALS + 1)
-        self.told = []
-        tries = left + 1 + MORE_TRIES
+    def run_trial(self, seed: int) -> str:
+        """Sell to this seed's customer. Return what is wrong with the result, or "". Raise EndlessRetryError."""
+        customer, conflicts_left = f"trial {seed}", seed % (MAX_CONFLICTS + 1)
+        self.steps = []
+        attempts_left = conflicts_left + 1 + MAX_EXTRA_ATTEMPTS
         rival = self._rival
         with self._connect() as session:
 
             def attempt(session: Any, customer: str) -> None:
-                nonlocal left, tries
-                if not tries:
-                    raise NoEndError(
+                nonlocal conflicts_left, attempts_left
+                if not attempts_left:
+                    raise EndlessRetryError(
                         "`sell` goes on after its commit, and would never end. Is a `return` missing?"
                     )
-                tries -= 1
+                attempts_left -= 1
                 self._sale(session, customer)
-                found = session.execute("select number from seat where buyer = %s", [customer]).fetchone()
-                if left and found:
-                    left -= 1
-                    rival.execute("update seat set buyer = %s where number = %s", [RIVAL, *found])
-                    self.told.append("A rival bought the same seat, and committed first.")
+                seat = session.execute("select number from seat where buyer = %s", [customer]).fetchone()
+                if conflicts_left and seat:
+                    conflicts_left -= 1
+                    rival.execute("update seat set buyer = %s where number = %s", [RIVAL, *seat])
+                    self.steps.append("A rival bought the same seat, and committed first.")
                 else:
-                    self.told.append("Nobody else wanted the seat.")
+                    self.steps.append("Nobody else wanted the seat.")
 
             try:
                 self._sell(session, attempt, customer)
             except Exception as error:
-                self.told.append(f"`sell` ended with an error: {str(error).partition(chr(10))[0]}")
+                self.steps.append(f"`sell` ended with an error: {str(error).partition(chr(10))[0]}")
             session.rollback()
             rival.execute("update seat set buyer = null where buyer = %s", [RIVAL])
-            paid = rival.execute("select seat from payment where customer = %s", [customer]).fetchall()
-            own = rival.execute("select number from seat where buyer = %s", [customer]).fetchall()
-        if len(paid) == 1 and paid == own:
+            paid_seats = rival.execute("select seat from payment where customer = %s", [customer]).fetchall()
+            owned_seats = rival.execute("select number from seat where buyer = %s", [customer]).fetchall()
+        if len(paid_seats) == 1 and paid_seats == owned_seats:
             return ""
-        return f"the customer has paid {len(paid)} times, and has {len(own)} seats"
+        return f"the customer has paid {len(paid_seats)} times, and has {len(owned_seats)} seats"
 
-    def forget(self, seed: int) -> None:
-        """Undo the sale to this customer: the tables are those of the last rush."""
+    def undo_trial(self, seed: int) -> None:
+        """Undo the sale to this seed's customer, which restores the tables of the last rush."""
         self._rival.execute("delete from payment where customer = %s", [f"trial {seed}"])
         self._rival.execute("update seat set buyer = null where buyer = %s", [f"trial {seed}"])
 
-    def hides_errors(self) -> bool:
-        """Whether `sell` tries again after an error that will never go away."""
-        tries = 0
+    def retries_permanent_errors(self) -> bool:
+        """Return whether `sell` retries after an error that no retry can fix."""
+        attempts = 0
 
-        def typo(session: Any, _customer: str) -> None:
-            nonlocal tries
-            tries += 1
-            if tries == 1:
+        def sale_with_typo(session: Any, _customer: str) -> None:
+            nonlocal attempts
+            attempts += 1
+            if attempts == 1:
                 session.execute("select number from seet")
 
         with self._connect() as session:
             try:
-                self._sell(session, typo, "typo")
+                self._sell(session, sale_with_typo, "typo")
             except Exception:
                 session.rollback()
                 return False
-        return tries > 1
+        return attempts > 1
 
 
-_rehearsed: list[tuple[Sell, dict[str, Any]]] = []
+_cached_result: list[tuple[Sell, dict[str, Any]]] = []
 
 
-def rehearse(sell: Sell, sale: Sale, connect: Callable[..., Any]) -> dict[str, Any]:
-    """Try a `sell` that is new. Returns for the check how many sales there were, and whether it hid an error.
+def run_conflict_trials(sell: Sell, sale: Sale, connect: Callable[..., Any]) -> dict[str, Any]:
+    """Test `sell`, unless it was the last one tested. Raise EndlessRetryError if it never stops retrying.
 
-    Raises NoEndError.
+    For the check, return the number of sales and whether `sell` hid a permanent error.
     """
-    if _rehearsed and _rehearsed[0][0] is sell:
-        return _rehearsed[0][1]
-    keep_for_replay(lambda seed: _replay(Rehearsal(sell, sale, connect), seed))
-    to_stdout("First, a rival buys the seat at the last moment, up to five times:")
-    failed: tuple[int, str] | None = None
-    held = done = 0
-    patience = StallTimeout(ALL_SECONDS)
+    if _cached_result and _cached_result[0][0] is sell:
+        return _cached_result[0][1]
+    register_replay(lambda seed: _replay_trial(ConflictTrials(sell, sale, connect), seed))
+    print_line("First, a rival buys the seat at the last moment, up to five times:")
+    first_failure: tuple[int, str] | None = None
+    passed = total = 0
+    timeout = StallTimeout(MAX_TRIALS_SECONDS)
     with connect(autocommit=True) as session:
-        for statement in FORGET:  # of one that was interrupted
+        for statement in UNDO_SALES_SQL:  # in case an earlier run was interrupted
             session.execute(statement)
-    with closing(Rehearsal(sell, sale, connect)) as rehearsal:
+    with closing(ConflictTrials(sell, sale, connect)) as trials:
         for seed in SEEDS:
-            wrong = rehearsal.once(seed)
-            done, held = done + 1, held + (not wrong)
-            if wrong:
-                failed = failed or (seed, wrong)
-            to_stdout_again(f"{held} of {done} held.")
-            if patience.expired():
+            problem = trials.run_trial(seed)
+            total, passed = total + 1, passed + (not problem)
+            if problem:
+                first_failure = first_failure or (seed, problem)
+            overwrite_line(f"{passed} of {total} held.")
+            if timeout.expired():
                 break
-        hidden = rehearsal.hides_errors()
-    to_stdout("")
-    if failed:
-        to_stdout(f"Seed {failed[0]} failed: {failed[1]}. Replay it: lab.replay({failed[0]})")
+        hides_errors = trials.retries_permanent_errors()
+    print_line("")
+    if first_failure:
+        print_line(
+            f"Seed {first_failure[0]} failed: {first_failure[1]}. Replay it: lab.replay({first_failure[0]})"
+        )
     with connect(autocommit=True) as session:
-        for statement in (TABLE, "delete from trial", KEEP):
+        for statement in (CREATE_TRIAL_SQL, "delete from trial", SAVE_RESULTS_SQL):
             session.execute(statement)
-    _rehearsed[:] = [(sell, {"sales": done, "hidden": hidden})]
-    return _rehearsed[0][1]
+    _cached_result[:] = [(sell, {"sales": total, "hidden": hides_errors})]
+    return _cached_result[0][1]
 
 
-def _replay(rehearsal: Rehearsal, seed: int) -> None:
-    with closing(rehearsal):
-        wrong = rehearsal.once(seed)
-        rehearsal.forget(seed)
-    to_stdout(
-        f"{steps(rehearsal.told)}\nIn the end, {wrong or 'the customer has paid once, and has that seat'}."
+def _replay_trial(trials: ConflictTrials, seed: int) -> None:
+    with closing(trials):
+        problem = trials.run_trial(seed)
+        trials.undo_trial(seed)
+    print_line(
+        f"{format_steps(trials.steps)}\nIn the end, {problem or 'the customer has paid once, and has that seat'}."
     )

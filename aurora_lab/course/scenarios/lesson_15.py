@@ -1,6 +1,6 @@
-"""What lesson 15 does to a cluster to see what an upgrade costs its clients.
+"""Lesson 15's scenario: measures the downtime that an upgrade causes for clients.
 
-A parcel depot scans parcels all night, while its cluster gets another engine version in one way or another.
+A parcel depot scans parcels all night, while its cluster is upgraded in place or by a blue/green deployment.
 """
 
 from __future__ import annotations
@@ -10,36 +10,36 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 
-from aurora_lab.course.real_aws.cells import to_stdout
-from aurora_lab.course.scenarios.cluster import Document
+from aurora_lab.course.output import print_line
+from aurora_lab.course.scenarios.global_database import Document
 from aurora_lab.course.scenarios.incidents import (
-    CALM_TRIES,
-    HEAD_START,
-    PAUSE,
-    PlainClient,
-    Tries,
+    ATTEMPT_PAUSE_SECONDS,
+    INCIDENT_DELAY_SECONDS,
+    RECOVERED_ATTEMPTS,
+    Attempts,
+    ReconnectingClient,
     WatchedCluster,
 )
-from aurora_lab.course.waiting import signs_of, wait_while
+from aurora_lab.course.waiting import cluster_progress_probe, wait_while
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
 
 CHANGE_SECONDS = 110.0
-"""How long nothing may move while the cluster is changed, and while `deployment` waits."""
-REST_SECONDS = 20.0
-"""The same for `deployment` in a status that only a recent change can end."""
-PASSING = ("PROVISIONING", "SWITCHOVER_IN_PROGRESS", "DELETING")
+"""Stall timeout for a change to the cluster or to its blue/green deployment."""
+SHORT_STALL_SECONDS = 20.0
+"""Stall timeout when no change is in progress, and only one that was just requested can end the wait."""
+TRANSITIONAL_STATUSES = ("PROVISIONING", "SWITCHOVER_IN_PROGRESS", "DELETING")
 """The statuses of a blue/green deployment during a change."""
-ENDS = ("INVALID_CONFIGURATION", "SWITCHOVER_COMPLETED", GONE := "gone")
-"""The statuses in which it stays."""
+FINAL_STATUSES = ("INVALID_CONFIGURATION", "SWITCHOVER_COMPLETED", GONE := "gone")
+"""The statuses that a blue/green deployment never leaves."""
 DAYS = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
-HALF_AN_HOUR = timedelta(minutes=30)
-NIGHT = 8
-"""The hour (UTC) of the maintenance window: midnight in Oregon, and in summer one in the morning (FACTS 16.17)."""
-SCAN = "insert into scans (belt) values (%s)"
+WINDOW_LENGTH = timedelta(minutes=30)
+MAINTENANCE_HOUR_UTC = 8
+"""Midnight in Oregon, or one in the morning in summer (FACTS 16.17)."""
+INSERT_SCAN_SQL = "insert into scans (belt) values (%s)"
 PARCELS = 60_000
-BUSY = (11, 12, 12, 10, 8, 4, 3, 3, 2, 0, 0, 0, 0, 0, 0, 0, 0, 1, 3, 5, 6, 6, 7, 7)
-"""Of a hundred parcels, how many come in each hour of Portland's day. One in 400 comes by day."""
-TABLES = (
+PARCEL_PERCENT_BY_HOUR = (11, 12, 12, 10, 8, 4, 3, 3, 2, 0, 0, 0, 0, 0, 0, 0, 0, 1, 3, 5, 6, 6, 7, 7)
+"""The share of parcels in each hour of the day in Portland. One parcel in 400 arrives during the day."""
+DEPOT_SCHEMA_SQL = (
     """create table scans (id bigint generated always as identity primary key, belt text,
   at timestamptz default clock_timestamp(), version text default current_setting('server_version'))""",
     "create table routes (code text, city text)",
@@ -57,123 +57,143 @@ TABLES = (
     "insert into nightly values ('count', 'count_parcels'), ('tidy up', 'forget_scans')",
     "analyze",
 )
-"""The depot's. `nightly` names functions by a type that keeps a cluster from a major upgrade (FACTS 16.7)."""
-CUSTOMS = (
+"""The table `nightly` has a `regproc` column, which blocks a major upgrade (FACTS 16.7)."""
+CUSTOMS_SCHEMA_SQL = (
     "create table declarations (parcel int primary key, country text, cents int)",
     "insert into declarations select n, 'country ' || mod(n, 20), n from generate_series(1, 5000) n",
     "analyze",
 )
-"""For a second database, which is easily forgotten."""
-LOGICAL = "rds.logical_replication"
+"""The schema of a second database, which is easy to overlook during an upgrade."""
+LOGICAL_REPLICATION = "rds.logical_replication"
 
 
 class UpgradedCluster(WatchedCluster):
-    """A cluster with a parcel depot on it, which is upgraded while the belts run."""
+    """A cluster with a parcel depot, which is upgraded while the depot keeps working."""
 
     def open_depot(self) -> None:
-        """Create the depot's two databases with their parcels, unless they are there."""
+        """Create and fill the depot's two databases, unless they exist."""
         if self.ask("select to_regclass('nightly')") != [(None,)]:
             return
-        # A maintenance window that doesn't open during the lesson, and a backup that disturbs nobody by day.
-        night = datetime.now(UTC).replace(hour=NIGHT, minute=0) + timedelta(days=3)
+        # The maintenance window must not open during the lesson, and the backup must not run during the day.
+        night = datetime.now(UTC).replace(hour=MAINTENANCE_HOUR_UTC, minute=0) + timedelta(days=3)
         self._set_windows(night, backup=night - timedelta(hours=3))
-        hours = [hour for hour, many in enumerate(BUSY) for _ in range(many)]
-        for statement in TABLES:
+        hours = [hour for hour, percent in enumerate(PARCEL_PERCENT_BY_HOUR) for _ in range(percent)]
+        for statement in DEPOT_SCHEMA_SQL:
             self.ask(statement, *((hours, PARCELS) if "%s" in statement else ()))
         self.ask("create database customs")
-        for statement in CUSTOMS:
+        for statement in CUSTOMS_SCHEMA_SQL:
             self._execute("customs", statement)
 
-    def scan(self, belt: str, change: Callable[[], object] | object) -> Tries:
-        """Scan parcels on a belt, one after the other, while `change()` is made, and until all is available again.
+    def scan(self, belt: str, change: Callable[[], object] | object) -> Attempts:
+        """Scan parcels one by one while `change()` runs, and until everything is available again. Return the
+        attempts.
 
-        The scanner is a plain client: after an error it opens a new connection, and goes on with the next parcel.
+        After an error, the scanner opens a new connection and continues with the next parcel.
         """
-        import psycopg  # noqa: PLC0415 - `from aurora_lab import lab` must not wait for it
+        import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
 
-        tries = Tries()
+        attempts = Attempts()
         if not callable(change):
-            to_stdout(
+            print_line(
                 "The change must be a function. Leave out its parentheses, or write lambda: before the call."
             )
-            return tries
+            return attempts
         self.settle()
         host = self.about()["Endpoint"]
-        client = PlainClient(
-            lambda: psycopg.connect(host=host, autocommit=True, connect_timeout=5), SCAN, belt
+        client = ReconnectingClient(
+            lambda: psycopg.connect(host=host, autocommit=True, connect_timeout=5), INSERT_SCAN_SQL, belt
         )
-        begun, calm, patience = time.monotonic() + HEAD_START, 0, StallTimeout(REST_SECONDS)
-        with ThreadPoolExecutor(1) as background:
-            changing = background.submit(self._through, change)
-            while calm < CALM_TRIES:
-                error = client.try_once()
-                tries.append((time.monotonic() - begun, error))
-                calm = calm + 1 if changing.done() and not error else 0
-                # The change gives up by itself. After that, the belt has to run again.
-                if patience.expired((changing.done(), error, calm)) and changing.done():
+        change_at, successes, timeout = (
+            time.monotonic() + INCIDENT_DELAY_SECONDS,
+            0,
+            StallTimeout(SHORT_STALL_SECONDS),
+        )
+        with ThreadPoolExecutor(1) as executor:
+            change_future = executor.submit(self._apply_change_and_wait, change)
+            while successes < RECOVERED_ATTEMPTS:
+                error = client.attempt_query()
+                attempts.append((time.monotonic() - change_at, error))
+                successes = successes + 1 if change_future.done() and not error else 0
+                # The change has its own timeout. This one limits how long the scanner may keep failing afterwards.
+                if timeout.expired((change_future.done(), error, successes)) and change_future.done():
                     break
-                time.sleep(PAUSE)
+                time.sleep(ATTEMPT_PAUSE_SECONDS)
         client.close()
-        changing.result()  # an error of the change is the learner's to read
-        return tries
+        change_future.result()  # show the learner any error from the change
+        return attempts
 
     def open_window(self) -> None:
-        """Have the maintenance window open now, wait until what has waited for it is done, and put it back."""
+        """Move the maintenance window to now, wait until pending changes are applied, and move it back."""
         cluster = self.about()
-        was = {name: cluster[name] for name in ("PreferredMaintenanceWindow", "PreferredBackupWindow")}
+        original_windows = {
+            name: cluster[name] for name in ("PreferredMaintenanceWindow", "PreferredBackupWindow")
+        }
         now = datetime.now(UTC)
         self._set_windows(now - timedelta(minutes=1), backup=now + timedelta(hours=12))
         pending = f"{self.name} is still waiting for its maintenance window."
         self._wait_while(lambda: pending if self.about().get("PendingModifiedValues") else "")
-        self._rest()
-        self.rds.modify_db_cluster(DBClusterIdentifier=self.name, **was)
+        self._wait_until_stable()
+        self.rds.modify_db_cluster(DBClusterIdentifier=self.name, **original_windows)
 
     def allow_logical_replication(self) -> None:
-        """Give the cluster a parameter group of its own with `rds.logical_replication` = 1, and reboot the writer."""
+        """Attach a custom parameter group with `rds.logical_replication` = 1, and reboot the writer."""
         major = self.about()["EngineVersion"].partition(".")[0]
-        if not self._has_group():
+        if not self._has_parameter_group():
             self.rds.create_db_cluster_parameter_group(
-                DBClusterParameterGroupName=self._group,
+                DBClusterParameterGroupName=self._parameter_group_name,
                 DBParameterGroupFamily=f"aurora-postgresql{major}",
                 Description="For blue/green deployments",
             )
-        wanted = {"ParameterName": LOGICAL, "ParameterValue": "1", "ApplyMethod": "pending-reboot"}
+        parameter = {
+            "ParameterName": LOGICAL_REPLICATION,
+            "ParameterValue": "1",
+            "ApplyMethod": "pending-reboot",
+        }
         self.rds.modify_db_cluster_parameter_group(
-            DBClusterParameterGroupName=self._group, Parameters=[wanted]
+            DBClusterParameterGroupName=self._parameter_group_name, Parameters=[parameter]
         )
-        self.rds.modify_db_cluster(DBClusterIdentifier=self.name, DBClusterParameterGroupName=self._group)
-        self._rest()
+        self.rds.modify_db_cluster(
+            DBClusterIdentifier=self.name, DBClusterParameterGroupName=self._parameter_group_name
+        )
+        self._wait_until_stable()
         self.rds.reboot_db_instance(DBInstanceIdentifier=self.writer())
 
     def deployment(self, until: str = "") -> Document:
-        """The cluster's blue/green deployment, as DescribeBlueGreenDeployments shows it; empty where there is none.
+        """Return the cluster's entry in DescribeBlueGreenDeployments, or `{}` if it has no deployment.
 
-        With a status, as AVAILABLE, it waits for that; with `gone`, until there is none. Says what is being done.
+        With `until`, wait for that status (such as AVAILABLE) and print the progress. `gone` waits for the deletion.
         """
-        said, patience = "", StallTimeout(CHANGE_SECONDS)
+        reported, timeout = "", StallTimeout(CHANGE_SECONDS)
         while True:
-            found = self._deployment()
-            status = found.get("Status", GONE)
+            deployment = self._find_deployment()
+            status = deployment.get("Status", GONE)
             if not until:
-                return found
-            if (says := _doing(found) or status) != said and (says != "PROVISIONING" or not said):
-                said = says
-                to_stdout(f"The deployment: {says}")
+                return deployment
+            if (activity := _current_task(deployment) or status) != reported and (
+                activity != "PROVISIONING" or not reported
+            ):
+                reported = activity
+                print_line(f"The deployment: {activity}")
             if status == until:
-                return found
-            patience.seconds = CHANGE_SECONDS if status in PASSING else min(REST_SECONDS, CHANGE_SECONDS)
-            if patience.expired(f"{status} {found.get('Tasks')}") or status in ENDS:
-                longer = f'To wait longer: deployment = {self.name}.deployment("{until}")'
-                to_stdout(f"It isn't {until}. {found.get('StatusDetails') or longer}")
-                return found
+                return deployment
+            timeout.seconds = (
+                CHANGE_SECONDS
+                if status in TRANSITIONAL_STATUSES
+                else min(SHORT_STALL_SECONDS, CHANGE_SECONDS)
+            )
+            if timeout.expired(f"{status} {deployment.get('Tasks')}") or status in FINAL_STATUSES:
+                advice = f'To wait longer: deployment = {self.name}.deployment("{until}")'
+                print_line(f"It isn't {until}. {deployment.get('StatusDetails') or advice}")
+                return deployment
             time.sleep(0.2)
 
     def close_depot(self) -> None:
-        """End the blue/green deployment, and delete the cluster with all that upgrades have left behind."""
-        if found := self._deployment():
-            green = found["Status"] != "SWITCHOVER_COMPLETED" and "Target" in found
+        """Delete the blue/green deployment, the cluster, and everything that upgrades have left behind."""
+        if deployment := self._find_deployment():
+            has_green_cluster = deployment["Status"] != "SWITCHOVER_COMPLETED" and "Target" in deployment
             self.rds.delete_blue_green_deployment(
-                BlueGreenDeploymentIdentifier=found["BlueGreenDeploymentIdentifier"], DeleteTarget=green
+                BlueGreenDeploymentIdentifier=deployment["BlueGreenDeploymentIdentifier"],
+                DeleteTarget=has_green_cluster,
             )
             self.deployment(GONE)
         clusters = [item["DBClusterIdentifier"] for item in self.rds.describe_db_clusters()["DBClusters"]]
@@ -186,54 +206,60 @@ class UpgradedCluster(WatchedCluster):
                 self.rds.delete_db_cluster_snapshot(
                     DBClusterSnapshotIdentifier=item["DBClusterSnapshotIdentifier"]
                 )
-        if self._has_group():
-            self.rds.delete_db_cluster_parameter_group(DBClusterParameterGroupName=self._group)
+        if self._has_parameter_group():
+            self.rds.delete_db_cluster_parameter_group(DBClusterParameterGroupName=self._parameter_group_name)
 
     @property
-    def _group(self) -> str:
+    def _parameter_group_name(self) -> str:
         return f"{self.name}-logical"
 
-    def _has_group(self) -> bool:
-        there = self.rds.describe_db_cluster_parameter_groups()["DBClusterParameterGroups"]
-        return self._group in {item["DBClusterParameterGroupName"] for item in there}
+    def _has_parameter_group(self) -> bool:
+        groups = self.rds.describe_db_cluster_parameter_groups()["DBClusterParameterGroups"]
+        return self._parameter_group_name in {item["DBClusterParameterGroupName"] for item in groups}
 
-    def _through(self, change: Callable[[], object]) -> None:
-        time.sleep(HEAD_START)
+    def _apply_change_and_wait(self, change: Callable[[], object]) -> None:
+        time.sleep(INCIDENT_DELAY_SECONDS)
         change()
-        self._rest()
+        self._wait_until_stable()
 
-    def _rest(self) -> None:
-        """Wait until nothing is being done to the cluster, and say what is. Raises StillWaitingError."""
-        self._wait_while(self._busy, said_after=0.0)
+    def _wait_until_stable(self) -> None:
+        """Wait until no change to the cluster is in progress, printing each one. Raise StillWaitingError."""
+        self._wait_while(self._describe_running_change, said_after=0.0)
 
-    def _busy(self) -> str:
-        """What is being done to the cluster, one of its instances or its deployment, or ''."""
-        states = {self.name: self.about()["Status"]}
-        states |= {name: item["DBInstanceStatus"] for name, item in self.instances().items()}
-        if self._deployment().get("Status") == "SWITCHOVER_IN_PROGRESS":
+    def _describe_running_change(self) -> str:
+        """Describe the change in progress on the cluster, an instance or the deployment. Return "" if there is none."""
+        statuses = {self.name: self.about()["Status"]}
+        statuses |= {name: item["DBInstanceStatus"] for name, item in self.instances().items()}
+        if self._find_deployment().get("Status") == "SWITCHOVER_IN_PROGRESS":
             return "The blue/green deployment is switching over."
-        return next((f"{name} is {status}." for name, status in states.items() if status != "available"), "")
+        return next(
+            (f"{name} is {status}." for name, status in statuses.items() if status != "available"), ""
+        )
 
-    def _wait_while(self, still: Callable[[], str], **how: float) -> None:
-        """Raises StillWaitingError."""
-        then = "Once `lab.map()` shows that the cluster is available, run this cell again."
-        wait_while(still, CHANGE_SECONDS, signs_of(self.rds, self.name), then, **how)
+    def _wait_while(self, pending_reason: Callable[[], str], **options: float) -> None:
+        """Wait while `pending_reason()` returns a message. Raise StillWaitingError on a timeout."""
+        advice = "Once `lab.map()` shows that the cluster is available, run this cell again."
+        wait_while(
+            pending_reason, CHANGE_SECONDS, cluster_progress_probe(self.rds, self.name), advice, **options
+        )
 
-    def _deployment(self) -> Document:
-        mark = f":cluster:{self.name}"
-        found = self.rds.describe_blue_green_deployments()["BlueGreenDeployments"]
-        own = [
-            item for item in found if any(item.get(side, "").endswith(mark) for side in ("Source", "Target"))
+    def _find_deployment(self) -> Document:
+        arn_suffix = f":cluster:{self.name}"
+        deployments = self.rds.describe_blue_green_deployments()["BlueGreenDeployments"]
+        matches = [
+            item
+            for item in deployments
+            if any(item.get(side, "").endswith(arn_suffix) for side in ("Source", "Target"))
         ]
-        return dict(own[0]) if own else {}
+        return dict(matches[0]) if matches else {}
 
     def _set_windows(self, maintenance: datetime, backup: datetime) -> None:
-        """Have the weekly and the daily window begin at these moments, for half an hour. They must not overlap."""
-        end = maintenance + HALF_AN_HOUR
+        """Start the weekly maintenance window and the daily backup window at these times. They must not overlap."""
+        end = maintenance + WINDOW_LENGTH
         self.rds.modify_db_cluster(
             DBClusterIdentifier=self.name,
-            PreferredMaintenanceWindow=f"{_day(maintenance)}:{maintenance:%H:%M}-{_day(end)}:{end:%H:%M}",
-            PreferredBackupWindow=f"{backup:%H:%M}-{backup + HALF_AN_HOUR:%H:%M}",
+            PreferredMaintenanceWindow=f"{_weekday_name(maintenance)}:{maintenance:%H:%M}-{_weekday_name(end)}:{end:%H:%M}",
+            PreferredBackupWindow=f"{backup:%H:%M}-{backup + WINDOW_LENGTH:%H:%M}",
         )
 
     def _execute(self, database: str, statement: str) -> None:
@@ -243,11 +269,11 @@ class UpgradedCluster(WatchedCluster):
             session.execute(statement.encode())
 
 
-def _doing(deployment: Document) -> str:
-    """The task that is under way, by AWS's name, or ''."""
+def _current_task(deployment: Document) -> str:
+    """Return AWS's name of the provisioning task in progress, or ""."""
     tasks = deployment.get("Tasks", ()) if deployment.get("Status") == "PROVISIONING" else ()
     return next((str(item["Name"]) for item in tasks if item["Status"] == "IN_PROGRESS"), "")
 
 
-def _day(moment: datetime) -> str:
-    return DAYS[moment.weekday()]
+def _weekday_name(at: datetime) -> str:
+    return DAYS[at.weekday()]

@@ -1,7 +1,7 @@
-"""What lesson 17 does to a cluster to see whether its readers tell the truth.
+"""Lesson 17's scenario: shows stale reads and recovery conflicts on readers.
 
-An auction house takes its bids on the writer. Bidders and visitors read from the readers, while somebody keeps a
-transaction open there, or a long report is in the way of a change.
+An auction house takes bids on the writer. Bidders and visitors query the readers, while a transaction stays open
+there or a long report blocks a schema change.
 """
 
 from __future__ import annotations
@@ -14,33 +14,34 @@ from contextlib import ExitStack, contextmanager
 from threading import Event
 from typing import Any, NamedTuple
 
-from aurora_lab.course.real_aws.cells import to_stdout
-from aurora_lab.course.scenarios.incidents import WatchedCluster, short
-from aurora_lab.course.waiting import left_after
+from aurora_lab.course.output import print_line
+from aurora_lab.course.scenarios.incidents import WatchedCluster, summarize_error
+from aurora_lab.course.waiting import poll_while_pending
 from aurora_lab.emulator.runtime.timeouts import wait_until
+from aurora_lab.moved import old_names
 
 LOTS = 5000
-BIDDERS, PUNCTUAL = 30, 25
-"""The bidders of an evening. The readers are up to date for the first of them, and fall far behind for the others."""
-ROUNDS, LATE_ROUNDS = 10, 2
-"""Ann's and Bo's bids on a lot. In the last of them, the readers are far behind."""
-DELAY = "max_standby_streaming_delay"
-SHORT_DELAY = "3000"
-"""Milliseconds. Nobody should have to sit through Aurora's 14 seconds in a lesson (FACTS 7.53)."""
-FEEDBACK_SECONDS, SAYS_SECONDS = 15.0, 1.2
-REPORT_SECONDS, HEAD_START, EVERY = 6.0, 0.7, 0.15
-"""How long the report takes, when the change comes after it has begun, and how often a visitor does."""
+BIDDERS, BIDDERS_WITHOUT_LAG = 30, 25
+"""The number of bidders in an evening, and how many of them bid before the readers fall far behind."""
+ROUNDS, LAGGING_ROUNDS = 10, 2
+"""The number of lots that Ann and Bo bid on, and for how many of the last ones the readers are far behind."""
+STANDBY_DELAY_PARAMETER = "max_standby_streaming_delay"
+STANDBY_DELAY_MS = "3000"
+"""Shorter than Aurora's 14 seconds, which is too long to wait in a lesson (FACTS 7.53)."""
+FEEDBACK_SECONDS, FEEDBACK_INTERVAL_SECONDS = 15.0, 1.2
+REPORT_SECONDS, CHANGE_DELAY_SECONDS, VISIT_INTERVAL_SECONDS = 6.0, 0.7, 0.15
+"""The report's duration, the time from its start to the schema change, and the time between visitors."""
 PRICE, OLD_PRICE = 100, 90
-"""The last bidders raise an earlier bid. So a reader that's behind has a row for them, and only positions tell."""
-HARDLY = 0.2
-"""The part of the customers who see their bid on a page that doesn't wait, at most, if the machine is quiet."""
+"""The last bidders raise an earlier bid. A lagging reader then has a row for them, and only LSNs reveal the lag."""
+MAX_FRESH_READ_SHARE = 0.2
+"""On an idle machine, at most this share of customers see their bid on a page that doesn't wait for replication."""
 CUSTOMERS = 100
-BUSY = (
+BUSY_MACHINE_MESSAGE = (
     "That hardly shows the bug. This machine is busy, so the readers often caught up before the page got its turn. "
     "Once more, with readers that are held back:"
 )
-POSITION = "select durable_lsn from aurora_replica_status() where session_id = 'MASTER_SESSION_ID'"
-TABLES = (
+DURABLE_LSN_SQL = "select durable_lsn from aurora_replica_status() where session_id = 'MASTER_SESSION_ID'"
+AUCTION_SCHEMA_SQL = (
     "create table lots (id int primary key, title text, price int)",
     "insert into lots select n, 'lot ' || n, 10 from generate_series(1, %s) n",
     """create table bids (id bigint generated always as identity primary key, lot int, bidder text, price int,
@@ -53,309 +54,328 @@ TABLES = (
   at timestamptz default clock_timestamp())""",
     "create table visits (report bigint, host text, at float8, seconds float8, by text)",
 )
-_left_open: dict[str, list[Any]] = {}
-"""The sessions of the screens, by cluster: they stay open when a learner asks for the cluster again."""
+_screen_sessions: dict[str, list[Any]] = {}
+"""The screens' open sessions, by cluster name. They outlive the object that `lab.cluster()` returns."""
 
 
-class Page(NamedTuple):
-    """What a bidder was shown."""
+@old_names(by="served_by", shown="is_fresh")
+class PageView(NamedTuple):
+    """The page that a bidder saw after bidding."""
 
     bidder: str
-    shown: bool
-    """Whether it had their newest bid."""
-    by: str
-    """The instance that answered; empty if the page had no row."""
+    is_fresh: bool
+    """Whether it showed their latest bid."""
+    served_by: str
+    """The instance that served the query, or "" if the page had no row."""
     seconds: float
 
 
 class ReadCluster(WatchedCluster):
-    """A cluster with an auction house on it."""
+    """A cluster with an auction house that reads from its readers."""
 
     def open_auction(self) -> None:
-        """Create the house's tables, and give the last instance a parameter group of its own."""
+        """Create the auction's tables, and give the last instance a custom parameter group."""
         if self.ask("select to_regclass('visits')") == [(None,)]:
-            for statement in TABLES:
+            for statement in AUCTION_SCHEMA_SQL:
                 self.ask(statement, *((LOTS,) if "%s" in statement else ()))
-        last = max(self.instances())
-        if last not in {item["DBParameterGroupName"] for item in self._groups(last)}:
-            number = self.about()["EngineVersion"].partition(".")[0]
+        last_instance = max(self.instances())
+        if last_instance not in {
+            item["DBParameterGroupName"] for item in self._parameter_groups(last_instance)
+        }:
+            major = self.about()["EngineVersion"].partition(".")[0]
             self.rds.create_db_parameter_group(
-                DBParameterGroupName=last,
-                DBParameterGroupFamily=f"aurora-postgresql{number}",
+                DBParameterGroupName=last_instance,
+                DBParameterGroupFamily=f"aurora-postgresql{major}",
                 Description="for the reader with the reports",
             )
-            setting = {"ParameterName": DELAY, "ParameterValue": SHORT_DELAY, "ApplyMethod": "immediate"}
-            self.rds.modify_db_parameter_group(DBParameterGroupName=last, Parameters=[setting])
+            setting = {
+                "ParameterName": STANDBY_DELAY_PARAMETER,
+                "ParameterValue": STANDBY_DELAY_MS,
+                "ApplyMethod": "immediate",
+            }
+            self.rds.modify_db_parameter_group(DBParameterGroupName=last_instance, Parameters=[setting])
             self.rds.modify_db_instance(
-                DBInstanceIdentifier=last, DBParameterGroupName=last, ApplyImmediately=True
+                DBInstanceIdentifier=last_instance, DBParameterGroupName=last_instance, ApplyImmediately=True
             )
             self.settle()
-            self.rds.reboot_db_instance(DBInstanceIdentifier=last)  # a new group waits for that
+            self.rds.reboot_db_instance(
+                DBInstanceIdentifier=last_instance
+            )  # a new group takes effect after a reboot
         self.settle()
 
     def customers(self, visit: Callable[[], bool]) -> None:
-        """A hundred customers `visit()` the website, which returns whether they saw their own bid."""
+        """Call `visit()` for a hundred customers. It must return whether the customer saw their own bid."""
 
-        def count() -> int:
-            saw = sum(visit() for _ in range(CUSTOMERS))
-            to_stdout(f"{saw} of {CUSTOMERS} customers saw their own bid.")
-            return saw
+        def count_fresh_reads() -> int:
+            fresh_reads = sum(visit() for _ in range(CUSTOMERS))
+            print_line(f"{fresh_reads} of {CUSTOMERS} customers saw their own bid.")
+            return fresh_reads
 
-        if had_caught_up(count(), CUSTOMERS):
-            to_stdout(BUSY)
-            with self._connect(self.writer()) as writer, self._far_behind(writer):
-                count()
+        if has_too_many_fresh_reads(count_fresh_reads(), CUSTOMERS):
+            print_line(BUSY_MACHINE_MESSAGE)
+            with self._connect(self.writer()) as writer, self._block_reader_replay(writer):
+                count_fresh_reads()
 
     def evening(self, page: Callable[[str, int], Any], name: str = "evening") -> None:
-        """Take 30 bids. After each, show the bidder `page(bidder, position)`: rows that end with who answered.
+        """Take 30 bids, and call `page(bidder, position)` after each. Its rows must end with the serving instance.
 
-        `position` is how far the log was after the bid. The last five raise an earlier bid, while both readers are far
-        behind. The evening `before` is there to show a mistake, and is repeated if it hasn't.
+        `position` is the writer's durable LSN after the bid. The last five bidders raise an earlier bid while both
+        readers are far behind. The evening named `before` demonstrates a bug, and is repeated if the bug didn't show.
         """
-        saw = self._evening(page, name, PUNCTUAL)
-        if name == "before" and saw < BIDDERS and had_caught_up(saw, BIDDERS):
-            to_stdout(BUSY)
-            self._evening(page, name, 0)
+        fresh_reads = self._take_bids(page, name, BIDDERS_WITHOUT_LAG)
+        if name == "before" and fresh_reads < BIDDERS and has_too_many_fresh_reads(fresh_reads, BIDDERS):
+            print_line(BUSY_MACHINE_MESSAGE)
+            self._take_bids(page, name, 0)
 
-    def _evening(self, page: Callable[[str, int], Any], name: str, punctual: int) -> int:
-        """Returns how many bidders saw their bid. The readers are far behind for all but the first `punctual`."""
-        found: list[Page] = []
+    def _take_bids(self, page: Callable[[str, int], Any], name: str, bidders_without_lag: int) -> int:
+        """Return how many bidders saw their bid. The readers fall far behind after the first `bidders_without_lag`."""
+        views: list[PageView] = []
         bidders = [f"{name} {time.time_ns()}-{number}" for number in range(BIDDERS)]
-        new = "insert into bids (price, bidder, lot) values (%s, %s, 7)"
-        higher = "update bids set price = %s where bidder = %s"
+        insert_bid = "insert into bids (price, bidder, lot) values (%s, %s, 7)"
+        raise_bid = "update bids set price = %s where bidder = %s"
         with ExitStack() as stack:
             writer = stack.enter_context(self._connect(self.writer()))
-            writer.execute("delete from pages where evening = %s", [name])  # `page` may end with an error
-            writer.cursor().executemany(new, [(OLD_PRICE, bidder) for bidder in bidders[PUNCTUAL:]])
+            writer.execute("delete from pages where evening = %s", [name])  # first, since `page` may raise
+            writer.cursor().executemany(
+                insert_bid, [(OLD_PRICE, bidder) for bidder in bidders[BIDDERS_WITHOUT_LAG:]]
+            )
             for number, bidder in enumerate(bidders):
-                if number == punctual:
-                    stack.enter_context(self._far_behind(writer))
-                writer.execute(new if number < PUNCTUAL else higher, [PRICE, bidder])
-                ((position,),) = writer.execute(POSITION).fetchall()
-                begun = time.monotonic()
-                row = first_row(page(bidder, position))
-                found.append(
-                    Page(bidder, bool(row) and OLD_PRICE not in row, _by(row), time.monotonic() - begun)
+                if number == bidders_without_lag:
+                    stack.enter_context(self._block_reader_replay(writer))
+                writer.execute(insert_bid if number < BIDDERS_WITHOUT_LAG else raise_bid, [PRICE, bidder])
+                ((lsn,),) = writer.execute(DURABLE_LSN_SQL).fetchall()
+                started_at = time.monotonic()
+                row = first_row_values(page(bidder, lsn))
+                views.append(
+                    PageView(
+                        bidder,
+                        bool(row) and OLD_PRICE not in row,
+                        _serving_instance(row),
+                        time.monotonic() - started_at,
+                    )
                 )
             insert = "insert into pages (evening, bidder, shown, by, seconds) values (%s, %s, %s, %s, %s)"
-            writer.cursor().executemany(insert, [(name, *row) for row in found])
-        shown = Counter(each.by for each in found if each.shown)
-        took = sorted(each.seconds for each in found)
-        answers = ", ".join(f"{who} {many}" for who, many in shown.items())
-        to_stdout(
-            f"{shown.total()} of {BIDDERS} bidders saw their own bid. Answers: {answers or 'none'}.\n"
-            f"The page took {took[BIDDERS // 2]:.3f} s for most of them, and {took[-1]:.3f} s for the slowest."
+            writer.cursor().executemany(insert, [(name, *row) for row in views])
+        fresh_by_instance = Counter(view.served_by for view in views if view.is_fresh)
+        durations = sorted(view.seconds for view in views)
+        answers = ", ".join(f"{instance} {count}" for instance, count in fresh_by_instance.items())
+        print_line(
+            f"{fresh_by_instance.total()} of {BIDDERS} bidders saw their own bid. Answers: {answers or 'none'}.\n"
+            f"The page took {durations[BIDDERS // 2]:.3f} s for most of them, and {durations[-1]:.3f} s for the "
+            "slowest."
         )
-        return shown.total()
+        return fresh_by_instance.total()
 
     def rivals(self, bid: Callable[[int, str, int], Any], catalog: Callable[[], Any]) -> None:
-        """Ten times, on another lot: Ann bids 100, and right after, Bo bids 90. Then somebody reads the catalog."""
+        """On each of ten lots, Ann bids 100 and Bo bids 90 right after. Then the catalog is read."""
         last = self.ask("select greatest(100, max(lot)) from bids") or [(100,)]
         first, readers = last[0][0] + 1, list[str]()
-        self.ask("delete from rounds")  # `bid` may end with an error
+        self.ask("delete from rounds")  # first, since `bid` may raise
         with ExitStack() as stack:
             writer = stack.enter_context(self._connect(self.writer()))
             for lot in range(first, first + ROUNDS):
-                if lot == first + ROUNDS - LATE_ROUNDS:
-                    stack.enter_context(self._far_behind(writer))
-                for who, price in (("Ann", 100), ("Bo", 90)):
-                    bid(lot, who, price)
-                readers.append(_by(first_row(catalog())))
+                if lot == first + ROUNDS - LAGGING_ROUNDS:
+                    stack.enter_context(self._block_reader_replay(writer))
+                for bidder, price in (("Ann", 100), ("Bo", 90)):
+                    bid(lot, bidder, price)
+                readers.append(_serving_instance(first_row_values(catalog())))
                 self.ask("insert into rounds (lot) values (%s)", lot)
-        taken = dict(
+        accepted = dict(
             self.ask("select bidder, count(*) from bids where lot >= %s group by bidder", first) or []
         )
         self.ask("delete from pages where evening = 'catalog'")
-        for by in readers:
-            self.ask("insert into pages (evening, by) values ('catalog', %s)", by)
-        to_stdout(
-            f"Of {ROUNDS} bids each, {taken.get('Ann', 0)} of Ann's and {taken.get('Bo', 0)} of Bo's were taken. "
+        for instance in readers:
+            self.ask("insert into pages (evening, by) values ('catalog', %s)", instance)
+        print_line(
+            f"Of {ROUNDS} bids each, {accepted.get('Ann', 0)} of Ann's and {accepted.get('Bo', 0)} of Bo's were taken. "
             f"The catalog came from {', '.join(sorted(set(readers))) or 'nowhere'}."
         )
 
     def screens(self) -> None:
-        """Start two programs that read the lots on the last instance, and keep their transactions open."""
-        for session in _left_open.pop(self.name, []):
+        """Start two programs that read the lots on the last instance, and leave their transactions open."""
+        for session in _screen_sessions.pop(self.name, []):
             session.close()
-        last = max(self.instances())
+        last_instance = max(self.instances())
         for program, level in (("guide", "read committed"), ("screen", "repeatable read")):
-            session = self._connect(last, autocommit=False, application_name=program)
+            session = self._connect(last_instance, autocommit=False, application_name=program)
             session.execute(f"set transaction isolation level {level}".encode())
             session.execute("select sum(price) from lots")
-            _left_open.setdefault(self.name, []).append(session)
-        # The reader tells the writer about it now and then.
-        heard = (
+            _screen_sessions.setdefault(self.name, []).append(session)
+        # The reader sends hot standby feedback periodically.
+        feedback_query = (
             "select count(*) from aurora_replica_status() where server_id = %s and feedback_xmin::text <> '0'"
         )
-        unheard = f"{last} hasn't told the writer about the two programs yet."
-        if left_after(lambda: "" if self.ask(heard, last) == [(1,)] else unheard, FEEDBACK_SECONDS):
-            to_stdout(f"{unheard} VACUUM won't notice them. Run this cell again.")
+        reason = f"{last_instance} hasn't told the writer about the two programs yet."
+        if poll_while_pending(
+            lambda: "" if self.ask(feedback_query, last_instance) == [(1,)] else reason, FEEDBACK_SECONDS
+        ):
+            print_line(f"{reason} VACUUM won't notice them. Run this cell again.")
 
     def vacuum(self) -> None:
-        """Change the price of each lot, and then run VACUUM on the writer. Print what it says about dead rows."""
-        said: list[str] = []
+        """Update every lot's price, run VACUUM on the writer, and print its message about dead rows."""
+        notices: list[str] = []
         self.ask("update lots set price = price + 1")
-        ((newest,),) = self.ask("select pg_snapshot_xmax(pg_current_snapshot())::text::bigint") or [(0,)]
-        # Each second, a reader says from which transaction on it still needs the dead rows.
-        need = (
+        ((xmax,),) = self.ask("select pg_snapshot_xmax(pg_current_snapshot())::text::bigint") or [(0,)]
+        # Each second, a reader reports the oldest transaction whose dead rows it still needs.
+        feedback_query = (
             "select count(*) from aurora_replica_status() where feedback_xmin::text::bigint between 1 and %s"
         )
-        seconds = SAYS_SECONDS if self._holds_rows() else FEEDBACK_SECONDS
-        wait_until(lambda: self.ask(need, newest - 1) == [(0,)], seconds, 0.1)
-        # In a session of its own: PostgreSQL counts an update's dead rows when the session ends.
+        seconds = FEEDBACK_INTERVAL_SECONDS if self._has_idle_reader_snapshot() else FEEDBACK_SECONDS
+        wait_until(lambda: self.ask(feedback_query, xmax - 1) == [(0,)], seconds, 0.1)
+        # Use a separate session, because PostgreSQL counts an update's dead rows when its session ends.
         with self._connect(self.writer()) as writer:
-            writer.add_notice_handler(lambda notice: said.append(notice.message_primary or ""))
+            writer.add_notice_handler(lambda notice: notices.append(notice.message_primary or ""))
             writer.execute("vacuum (verbose) lots")
-        lines = [line for text in said if ".lots" in text for line in text.splitlines() if "dead" in line]
-        to_stdout(lines[0] if lines else "VACUUM said nothing about dead rows.")
+        lines = [line for text in notices if ".lots" in text for line in text.splitlines() if "dead" in line]
+        print_line(lines[0] if lines else "VACUUM said nothing about dead rows.")
 
     def report(self, host: str | dict[str, Any]) -> None:
-        """Run a report on the last instance. A new column comes in between, and visitors connect to `host`."""
+        """Run a report on the last instance, while a column is added and visitors connect to `host`."""
         if not isinstance(host, str):
-            to_stdout(
+            print_line(
                 'That\'s not a host name. `create_db_cluster_endpoint` returns it in a dictionary, as "Endpoint". '
                 "The endpoint itself exists now: delete it before you run the cell again, or choose another name."
             )
             return
         self.settle()
-        last, reading, ended = max(self.instances()), Event(), Event()
+        last_instance, report_started, report_ended = max(self.instances()), Event(), Event()
         visits: list[tuple[float, float, str]] = []
-        begun = time.monotonic()
-        with ThreadPoolExecutor(64) as crowd:
-            reporting = crowd.submit(self._report, last, reading, ended)
-            reading.wait()
-            change = time.monotonic() - begun + HEAD_START
-            changing = None
-            while not ended.wait(EVERY):
-                now = time.monotonic() - begun
-                if changing is None and now > change:
-                    changing = crowd.submit(self._new_column)
-                crowd.submit(self._visit, host, now, visits)
-            outcome, seconds = reporting.result(), time.monotonic() - begun
+        started_at = time.monotonic()
+        with ThreadPoolExecutor(64) as executor:
+            report_future = executor.submit(self._run_report, last_instance, report_started, report_ended)
+            report_started.wait()
+            change_at = time.monotonic() - started_at + CHANGE_DELAY_SECONDS
+            change_future = None
+            while not report_ended.wait(VISIT_INTERVAL_SECONDS):
+                now = time.monotonic() - started_at
+                if change_future is None and now > change_at:
+                    change_future = executor.submit(self._add_gift_column)
+                executor.submit(self._record_visit, host, now, visits)
+            outcome, seconds = report_future.result(), time.monotonic() - started_at
         rows = self.ask("insert into reports (ended, seconds) values (%s, %s) returning id", outcome, seconds)
         with self._connect(self.writer()) as writer:
             insert = "insert into visits values (%s, %s, %s, %s, %s)"
             writer.cursor().executemany(insert, [((rows or [(0,)])[0][0], host, *visit) for visit in visits])
-        plot_visits(visits, change, seconds)
-        to_stdout(f"The report {'is finished' if outcome == 'finished' else f'was canceled: {outcome}'}.")
+        plot_visits(visits, change_at, seconds)
+        print_line(f"The report {'is finished' if outcome == 'finished' else f'was canceled: {outcome}'}.")
 
     def close_auction(self) -> None:
-        """End the screens' programs, and delete the cluster with its instances, endpoints and parameter group."""
-        for session in _left_open.pop(self.name, []):
+        """Close the screens' sessions, and delete the cluster with its instances, endpoints and parameter group."""
+        for session in _screen_sessions.pop(self.name, []):
             session.close()
-        groups = [item["DBParameterGroupName"] for name in self.instances() for item in self._groups(name)]
+        groups = [
+            item["DBParameterGroupName"] for name in self.instances() for item in self._parameter_groups(name)
+        ]
         self.delete()
         for group in set(groups):
             if not group.startswith("default."):
                 self.rds.delete_db_parameter_group(DBParameterGroupName=group)
 
-    def _holds_rows(self) -> bool:
-        """Whether a session on a reader needs old rows, so that there's no use in waiting for it to say otherwise."""
-        holding = (
+    def _has_idle_reader_snapshot(self) -> bool:
+        """Return whether an idle transaction on a reader holds a snapshot. If so, the feedback xmin won't advance."""
+        query = (
             "select 1 from pg_stat_activity where state = 'idle in transaction' and backend_xmin is not null"
         )
         for name in self.instances().keys() - {self.writer()}:
             with self._connect(name) as session:
-                if session.execute(holding).fetchall():
+                if session.execute(query).fetchall():
                     return True
         return False
 
-    def _groups(self, instance: str) -> Sequence[dict[str, str]]:
-        found: Sequence[dict[str, str]] = self.instances()[instance]["DBParameterGroups"]
-        return found
+    def _parameter_groups(self, instance: str) -> Sequence[dict[str, str]]:
+        groups: Sequence[dict[str, str]] = self.instances()[instance]["DBParameterGroups"]
+        return groups
 
     def _connect(self, instance: str, **options: Any) -> Any:
-        import psycopg  # noqa: PLC0415 - `from aurora_lab import lab` must not wait for it
+        import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
 
         host = self.instances()[instance]["Endpoint"]["Address"]
         return psycopg.connect(host=host, **{"autocommit": True, **options})
 
     @contextmanager
-    def _far_behind(self, writer: Any) -> Iterator[None]:
-        """Let the readers fall behind: a session on each reads a table that the writer then locks for itself."""
+    def _block_reader_replay(self, writer: Any) -> Iterator[None]:
+        """Make the readers lag. A session on each reads a table, which the writer then locks exclusively."""
         with ExitStack() as stack:
             for name in self.instances().keys() - {self.writer()}:
                 session = self._connect(name, autocommit=False)
-                stack.callback(session.close)  # without a commit: Aurora may have ended it by then
+                stack.callback(
+                    session.close
+                )  # no commit, since Aurora may have terminated the session by then
                 session.execute("select * from archive")
             with writer.transaction():
                 writer.execute("lock table archive in access exclusive mode")
             yield
 
-    def _report(self, instance: str, reading: Event, ended: Event) -> str:
-        """Add up the lots, slowly, in one statement. Returns `finished`, or the error that ended it."""
+    def _run_report(self, instance: str, started: Event, ended: Event) -> str:
+        """Sum up the lots in one slow statement. Return "finished", or the error that canceled it."""
         import psycopg  # noqa: PLC0415
 
         try:
             with self._connect(instance) as session:
-                reading.set()
+                started.set()
                 session.execute("select sum(price), pg_sleep(%s) from lots", [REPORT_SECONDS])
         except psycopg.Error as error:
-            return short(error)
+            return summarize_error(error)
         else:
             return "finished"
         finally:
-            reading.set()
+            started.set()
             ended.set()
 
-    def _new_column(self) -> None:
+    def _add_gift_column(self) -> None:
         with self._connect(self.writer()) as writer:
             writer.execute("alter table lots drop column if exists gift")
             writer.execute("alter table lots add column gift boolean")
 
-    def _visit(self, host: str, at: float, visits: list[tuple[float, float, str]]) -> None:
+    def _record_visit(self, host: str, at: float, visits: list[tuple[float, float, str]]) -> None:
         import psycopg  # noqa: PLC0415
 
-        begun = time.monotonic()
+        started_at = time.monotonic()
         try:
             with psycopg.connect(host=host, autocommit=True) as session:
-                ((by, _),) = session.execute(
+                ((served_by, _),) = session.execute(
                     "select aurora_db_instance_identifier(), price from lots where id = 7"
                 ).fetchall()
         except psycopg.Error as error:
-            by = short(error)
-        visits.append((at, time.monotonic() - begun, by))
+            served_by = summarize_error(error)
+        visits.append((at, time.monotonic() - started_at, served_by))
 
 
-def had_caught_up(saw: int, customers: int) -> bool:
-    """Whether so many saw their bid on a page that doesn't wait that its mistake hardly shows."""
-    return saw > customers * HARDLY
+def has_too_many_fresh_reads(fresh_reads: int, customers: int) -> bool:
+    """Return whether so many customers saw their bid that the stale-read bug hardly shows."""
+    return fresh_reads > customers * MAX_FRESH_READ_SHARE
 
 
-def first_row(rows: Any) -> list[Any]:
-    """The values of the first row: of a cursor, of rows as tuples or dictionaries, or of a single row."""
-    if not _has_values(rows):
+def first_row_values(rows: Any) -> list[Any]:
+    """Return the first row's values from a cursor, a list of tuples or dictionaries, or a single row."""
+    if not _is_collection(rows):
         return []
     values = list(rows.values() if isinstance(rows, Mapping) else rows)
-    return first_row(values[0]) if values and _has_values(values[0]) else values
+    return first_row_values(values[0]) if values and _is_collection(values[0]) else values
 
 
-def _has_values(rows: Any) -> bool:
-    return isinstance(rows, Iterable) and not isinstance(rows, str | bytes)
+def _is_collection(value: Any) -> bool:
+    return isinstance(value, Iterable) and not isinstance(value, str | bytes)
 
 
-def _by(row: Sequence[Any]) -> str:
-    """Who answered: the last value of a row."""
+def _serving_instance(row: Sequence[Any]) -> str:
     return str(row[-1]) if row else ""
 
 
-# The plot of `hammer.report`: how long each visitor waited, and for which instance.
-
-
-def plot_visits(visits: Sequence[tuple[float, float, str]], change: float, end: float) -> None:
-    """`visits`: when each came, how long it took, in seconds, and who answered."""
-    import matplotlib.pyplot as plt  # noqa: PLC0415 - it takes long, and most cells need none
+def plot_visits(visits: Sequence[tuple[float, float, str]], change_at: float, ended_at: float) -> None:
+    """Plot how long each visitor waited. A visit is (arrival, duration, serving instance), with times in seconds."""
+    import matplotlib.pyplot as plt  # noqa: PLC0415 - slow to import, and most cells don't plot
 
     _, axes = plt.subplots(figsize=(9, 2.8), layout="constrained")
-    for number, name in enumerate(sorted({by for *_, by in visits})):
-        points = [(at, seconds) for at, seconds, by in visits if by == name]
-        came, waited = zip(*points, strict=True)
-        axes.scatter(came, waited, s=22, color=f"C{number}", label=name)
-    axes.axvline(change, c="gray", ls=":")
-    axes.annotate(" new column", (change, 1), xycoords=("data", "axes fraction"), va="top", color="gray")
-    axes.axvline(end, c="gray", ls="--")
+    for number, name in enumerate(sorted({served_by for *_, served_by in visits})):
+        points = [(at, seconds) for at, seconds, served_by in visits if served_by == name]
+        arrivals, durations = zip(*points, strict=True)
+        axes.scatter(arrivals, durations, s=22, color=f"C{number}", label=name)
+    axes.axvline(change_at, c="gray", ls=":")
+    axes.annotate(" new column", (change_at, 1), xycoords=("data", "axes fraction"), va="top", color="gray")
+    axes.axvline(ended_at, c="gray", ls="--")
     axes.annotate(
-        "report ends ", (end, 1), xycoords=("data", "axes fraction"), va="top", ha="right", color="gray"
+        "report ends ", (ended_at, 1), xycoords=("data", "axes fraction"), va="top", ha="right", color="gray"
     )
     axes.set(
         xlabel="seconds since the report began",

@@ -1,4 +1,4 @@
-"""What happens to the school of lesson 18 on Aurora MySQL: its old dump arrives, an exam, and a bad `delete`."""
+"""Lesson 18's scenario: a school on Aurora MySQL imports a dump, fails over during an exam, and loses its grades."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from pathlib import Path
 from threading import Event, Thread
 from typing import Any
 
-from aurora_lab.course.real_aws.cells import to_stdout
+from aurora_lab.course.output import print_line
 from aurora_lab.course.scenarios.incidents import WatchedCluster
-from aurora_lab.course.scenarios.trials import CALL_SECONDS, called
+from aurora_lab.course.scenarios.trials import MAX_CALL_SECONDS, call_with_timeout
 from aurora_lab.emulator.runtime.timeouts import wait_until
 
 GRADES = "(1,1,81),(2,1,74),(3,2,95),(4,2,88),(5,3,67),(6,3,79),(7,4,90),(8,4,85)"
@@ -41,34 +41,33 @@ INSERT INTO `grades` VALUES
 SET @@SESSION.SQL_LOG_BIN = @MYSQLDUMP_TEMP_LOG_BIN;
 /*!40101 SET SQL_MODE=@OLD_SQL_MODE */;
 """
-EXAM = (
+EXAM_SCHEMA_SQL = (
     "create table if not exists answers (number int primary key, taken_by text, session bigint)",
     """create trigger if not exists taken before insert on answers for each row
   set new.taken_by = @@aurora_server_id, new.session = connection_id()""",
     "create table outcomes (number int primary key, error text)",
 )
-"""Each exam has numbers of its own, 101 to 110 and so on: a learner's open transaction would hold up a `truncate`."""
-LAST_NUMBER = "select max(number) from (select number from answers union select number from outcomes) n"
-BEFORE, ANSWERS = 5, 10
-"""How many answers come before the failover, and in all."""
-STALE_TRIES, TRIES = 2, 5
-"""How often a student tries while DNS still names the old writer, and in all."""
-STALE_SECONDS = 4.0
-"""DNS is right again after that at the latest, for a function that doesn't return until it is."""
-STUCK = f"no answer after {CALL_SECONDS:.0f} seconds"
-PAUSE = 2.0
-"""Seconds between the mistake and the grades before and after it."""
+"""Each exam uses new numbers (101 to 110, and so on), because a learner's open transaction would block `truncate`."""
+LAST_NUMBER_SQL = "select max(number) from (select number from answers union select number from outcomes) n"
+ANSWERS_BEFORE_FAILOVER, TOTAL_ANSWERS = 5, 10
+STALE_DNS_ATTEMPTS, MAX_ATTEMPTS = 2, 5
+"""A student's attempts while DNS still resolves to the old writer, and in total."""
+MAX_STALE_DNS_SECONDS = 4.0
+"""DNS is corrected after this time at the latest, in case the learner's function waits for that."""
+TIMEOUT_MESSAGE = f"no answer after {MAX_CALL_SECONDS:.0f} seconds"
+MISTAKE_MARGIN_SECONDS = 2.0
+"""The time between the accidental `delete` and the grades that are entered before and after it."""
 
 
 class SchoolCluster(WatchedCluster):
-    """An Aurora MySQL cluster with a school on it."""
+    """An Aurora MySQL cluster with a school's database."""
 
     def create_dump(self, file: str) -> None:
-        """Write the dump of the school's old server."""
+        """Write the dump of the school's old server to a file."""
         Path(file).write_text(DUMP, encoding="utf-8")
 
     def create_group(self, name: str) -> None:
-        """Make a DB cluster parameter group for this cluster's version, unless it's there already."""
+        """Create a DB cluster parameter group for this cluster's version, unless it exists."""
         with suppress(self.rds.exceptions.DBParameterGroupAlreadyExistsFault):
             self.rds.create_db_cluster_parameter_group(
                 DBClusterParameterGroupName=name,
@@ -77,107 +76,116 @@ class SchoolCluster(WatchedCluster):
             )
 
     def delete_group(self, name: str) -> None:
-        """Delete a DB cluster parameter group, if it's there."""
+        """Delete a DB cluster parameter group, if it exists."""
         with suppress(self.rds.exceptions.DBParameterGroupNotFoundFault):
             self.rds.delete_db_cluster_parameter_group(DBClusterParameterGroupName=name)
 
     def connect(self) -> Any:
-        """A PyMySQL connection of the master user to the writer endpoint, with autocommit."""
-        return self._session(self.about()["Endpoint"])
+        """Return a PyMySQL connection to the writer endpoint, as the master user and with autocommit."""
+        return self._connect_mysql(self.about()["Endpoint"])
 
     def sql(self, statement: str) -> list[tuple[Any, ...]]:
-        """The rows of a statement, run on the writer."""
-        return self._on_the_writer(statement)
+        """Run a statement on the writer, and return its rows."""
+        return self._execute_on_writer(statement)
 
     def logged(self, statement: str) -> None:
         """Run a statement, and list the events that it adds to the binlog."""
         file, size, _ = self.sql("show binary logs")[-1]
         self.sql(statement)
-        reading = f"show binlog events in '{file}' from {size}"
-        events = self.sql(reading)
-        to_stdout(f"mysql> {reading}")
+        query = f"show binlog events in '{file}' from {size}"
+        events = self.sql(query)
+        print_line(f"mysql> {query}")
         for _, begin, kind, _, end, _ in events:
-            to_stdout(f"{kind:12}{end - begin:7,} bytes")
-        to_stdout(f"{len(events)} events were logged.")
+            print_line(f"{kind:12}{end - begin:7,} bytes")
+        print_line(f"{len(events)} events were logged.")
 
     def exam(self, hand_in: Callable[[int], object]) -> None:
-        """Ten students call `hand_in(number)`; after an error, each tries again. Halfway, the cluster fails over."""
+        """Let ten students call `hand_in(number)`, retrying after errors. Halfway through, the cluster fails over."""
         self.settle()
-        old = self.writer()
-        new = next((name for name in self.instances() if name != old), None)
-        if new is None:
-            to_stdout(f"{self.name} has no reader that could take over. Add one first.")
+        old_writer = self.writer()
+        new_writer = next((name for name in self.instances() if name != old_writer), None)
+        if new_writer is None:
+            print_line(f"{self.name} has no reader that could take over. Add one first.")
             return
-        if not self._on_the_writer("show tables like 'outcomes'"):
-            self._on_the_writer(*EXAM)
-        ((last,),) = self._on_the_writer(LAST_NUMBER)
+        if not self._execute_on_writer("show tables like 'outcomes'"):
+            self._execute_on_writer(*EXAM_SCHEMA_SQL)
+        ((last,),) = self._execute_on_writer(LAST_NUMBER_SQL)
         first = (last or 0) // 100 * 100 + 101
-        errors = {number: _until_it_works(hand_in, number) for number in range(first, first + BEFORE)}
+        errors = {
+            number: _hand_in_with_retries(hand_in, number)
+            for number in range(first, first + ANSWERS_BEFORE_FAILOVER)
+        }
         if not any(errors.values()):
-            errors[first + BEFORE] = self._right_after_a_failover(hand_in, first + BEFORE, new)
-            for number in range(first + BEFORE + 1, first + ANSWERS):
-                if STUCK not in errors.values():
-                    errors[number] = _until_it_works(hand_in, number)
-        with self._session() as session, session.cursor() as cursor:
+            errors[first + ANSWERS_BEFORE_FAILOVER] = self._hand_in_with_stale_dns(
+                hand_in, first + ANSWERS_BEFORE_FAILOVER, new_writer
+            )
+            for number in range(first + ANSWERS_BEFORE_FAILOVER + 1, first + TOTAL_ANSWERS):
+                if TIMEOUT_MESSAGE not in errors.values():
+                    errors[number] = _hand_in_with_retries(hand_in, number)
+        with self._connect_mysql() as session, session.cursor() as cursor:
             cursor.executemany("insert into outcomes values (%s, %s)", list(errors.items()))
 
-    def _right_after_a_failover(self, hand_in: Callable[[int], object], number: int, new: str) -> str:
-        """The last error of a student who begins while DNS still names the old writer."""
-        old = self.writer()
-        self._break("dns", self.name)
-        over = Event()
+    def _hand_in_with_stale_dns(self, hand_in: Callable[[int], object], number: int, new_writer: str) -> str:
+        """Fail over, and let one student start while DNS still resolves to the old writer. Return their last error."""
+        old_writer = self.writer()
+        self._inject_fault("dns", self.name)
+        finished = Event()
 
-        def expire() -> None:
-            # By the clock that also limits a call: otherwise one busy moment makes this the longer of the two.
-            if not wait_until(over.is_set, STALE_SECONDS, 0.05):
-                self._break("dns", self.name, "undo")
+        def expire_stale_dns() -> None:
+            # Use a stall timeout, like the call's time limit. Otherwise a load spike could make this one the longer.
+            if not wait_until(finished.is_set, MAX_STALE_DNS_SECONDS, 0.05):
+                self._inject_fault("dns", self.name, "undo")
 
-        expiry = Thread(target=expire, daemon=True)
+        expiry = Thread(target=expire_stale_dns, daemon=True)
         try:
-            self.fail_over(new)
-            to_stdout(f"-- Failover: {new} is the writer. For a moment, DNS still says {old}.")
+            self.fail_over(new_writer)
+            print_line(f"-- Failover: {new_writer} is the writer. For a moment, DNS still says {old_writer}.")
             expiry.start()
-            error = _until_it_works(hand_in, number, STALE_TRIES)
+            error = _hand_in_with_retries(hand_in, number, STALE_DNS_ATTEMPTS)
         finally:
-            over.set()
-            self._break("dns", self.name, "undo")
+            finished.set()
+            self._inject_fault("dns", self.name, "undo")
         time.sleep(self._dns_ttl())
-        to_stdout(f"-- DNS says {new} now.")
-        return _until_it_works(hand_in, number, TRIES - STALE_TRIES) if error not in ("", STUCK) else error
+        print_line(f"-- DNS says {new_writer} now.")
+        return (
+            _hand_in_with_retries(hand_in, number, MAX_ATTEMPTS - STALE_DNS_ATTEMPTS)
+            if error not in ("", TIMEOUT_MESSAGE)
+            else error
+        )
 
     def delete_by_mistake(self) -> datetime:
-        """A teacher enters a grade, somebody deletes them all, and one more comes in. Returns when the `delete` was."""
+        """Enter a grade, delete all grades, and enter one more. Return the time of the `delete`."""
         self.settle()
-        self._on_the_writer(
+        self._execute_on_writer(
             "create table if not exists diary (at datetime(6) default (utc_timestamp(6)), did text)",
             "delete from grades where id = 10",
             f"replace into grades values {GRADES}",
         )
-        self._noted("replace into grades values (9, 1, 98)", "grade 9 is entered")
-        time.sleep(PAUSE)
-        mistake = self._noted("delete from grades", "delete from grades")
-        time.sleep(PAUSE)
-        self._noted("replace into grades values (10, 2, 77)", "grade 10 is entered")
-        return mistake
+        self._execute_with_diary_entry("replace into grades values (9, 1, 98)", "grade 9 is entered")
+        time.sleep(MISTAKE_MARGIN_SECONDS)
+        deleted_at = self._execute_with_diary_entry("delete from grades", "delete from grades")
+        time.sleep(MISTAKE_MARGIN_SECONDS)
+        self._execute_with_diary_entry("replace into grades values (10, 2, 77)", "grade 10 is entered")
+        return deleted_at
 
-    def _noted(self, statement: str, did: str) -> datetime:
-        """Run a statement in one transaction with its line in the diary, which a rewind then takes along."""
-        noting = f"insert into diary (did) values ('{did}')"
-        ((at,),) = self._on_the_writer("begin", statement, noting, "commit", "select max(at) from diary")
-        moment: datetime = at.replace(tzinfo=UTC)
-        to_stdout(f"{moment}  {did}")
-        return moment
+    def _execute_with_diary_entry(self, statement: str, description: str) -> datetime:
+        """Run a statement and add its row to `diary` in one transaction, so that a backtrack undoes both."""
+        insert = f"insert into diary (did) values ('{description}')"
+        ((at,),) = self._execute_on_writer("begin", statement, insert, "commit", "select max(at) from diary")
+        executed_at: datetime = at.replace(tzinfo=UTC)
+        print_line(f"{executed_at}  {description}")
+        return executed_at
 
-    def _on_the_writer(self, *statements: str) -> list[tuple[Any, ...]]:
-        """The rows of the last statement."""
-        with self._session() as session, session.cursor() as cursor:
+    def _execute_on_writer(self, *statements: str) -> list[tuple[Any, ...]]:
+        """Run the statements in one session, and return the rows of the last."""
+        with self._connect_mysql() as session, session.cursor() as cursor:
             for statement in statements:
                 cursor.execute(statement)
             return list(cursor.fetchall())
 
-    def _session(self, host: str = "") -> Any:
-        """A connection of the master user, with `$MYSQL_PWD`; without a host, by the writer's own name."""
-        import pymysql  # noqa: PLC0415 - only who works with MySQL waits for it
+    def _connect_mysql(self, host: str = "") -> Any:
+        """Connect as the master user with `$MYSQL_PWD`. The default host is the writer's instance endpoint."""
+        import pymysql  # noqa: PLC0415 - only MySQL users pay for the import
 
         cluster = self.about()
         return pymysql.connect(
@@ -193,15 +201,15 @@ class SchoolCluster(WatchedCluster):
         )
 
 
-def _until_it_works(hand_in: Callable[[int], object], number: int, tries: int = TRIES) -> str:
-    """The error of a student's last try; empty if one worked. Says each new error."""
-    said = ""
-    for _ in range(tries):
-        error, late = called(hand_in, number)
-        error = STUCK if late else error
-        if error != said or not error:
-            to_stdout(f"{number}  {error or 'handed in'}")
-        said = error
-        if late or not error:
+def _hand_in_with_retries(hand_in: Callable[[int], object], number: int, attempts: int = MAX_ATTEMPTS) -> str:
+    """Call `hand_in` until it succeeds, printing each new error. Return the last error, or "" on success."""
+    last_error = ""
+    for _ in range(attempts):
+        error, timed_out = call_with_timeout(hand_in, number)
+        error = TIMEOUT_MESSAGE if timed_out else error
+        if error != last_error or not error:
+            print_line(f"{number}  {error or 'handed in'}")
+        last_error = error
+        if timed_out or not error:
             break
-    return said
+    return last_error

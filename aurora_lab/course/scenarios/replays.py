@@ -1,33 +1,33 @@
-"""`lab.replay(7)`: does one of the newest trials once more, and says step by step what happened."""
+"""`lab.replay(7)`: repeats one of the latest trials by its seed, and prints its steps."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from itertools import groupby
 
-from aurora_lab.course.real_aws.cells import to_stdout
+from aurora_lab.course.output import print_line
 
-_replay: list[Callable[[int], None]] = []
-"""Does a trial of this kernel's newest ones once more."""
-
-
-def keep_for_replay(again: Callable[[int], None]) -> None:
-    """`again` does the trial with a seed once more, and says what happened."""
-    _replay[:] = [again]
+_latest_replay: list[Callable[[int], None]] = []
+"""Holds at most one function, which replays a seed of this kernel's latest trials."""
 
 
-def replay(seed: int) -> None:
-    """Do the trial with this seed once more, and say step by step what happened."""
-    if _replay:
-        _replay[0](seed)
+def register_replay(replay_seed: Callable[[int], None]) -> None:
+    """Set the function that `lab.replay` calls. It repeats the trial for a seed, and prints the steps."""
+    _latest_replay[:] = [replay_seed]
+
+
+def replay_trial(seed: int) -> None:
+    """Repeat the trial with this seed, and print its steps."""
+    if _latest_replay:
+        _latest_replay[0](seed)
     else:
-        to_stdout("There's nothing to replay yet. Run the answer cell first.")
+        print_line("There's nothing to replay yet. Run the answer cell first.")
 
 
-def steps(told: Sequence[str]) -> str:
-    """What happened to the connections, a line for each step."""
+def format_steps(steps: Sequence[str]) -> str:
+    """Return one line per step, with consecutive repeats collapsed into a count."""
     lines = []
-    for step, same in groupby(told):
-        times = len(list(same))
+    for step, repeats in groupby(steps):
+        times = len(list(repeats))
         lines.append(step + (f" ({times} times)" if times > 1 else ""))
     return "\n".join(lines)

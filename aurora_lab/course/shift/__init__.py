@@ -1,1 +1,1 @@
-"""A night on call: five incidents in a row, made from a seed, while a pizzeria sells."""
+"""The shift: a simulated night on call at a pizzeria, with five incidents chosen by a seed."""

@@ -1,6 +1,7 @@
-"""What can go wrong in a night: what somebody says on the phone, what is wrong, and who may be behind it.
+"""The incidents of a shift, each with its phone call, its root cause and its possible culprits.
 
-Five lessons have an easy incident and a hard one each.
+Five lessons have one easy and one hard incident each. Each `inject_` function is a context manager that starts an
+incident and undoes it on exit.
 """
 
 from __future__ import annotations
@@ -11,240 +12,33 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager
 from dataclasses import dataclass
 from threading import Event
 
-from aurora_lab.course.scenarios import lesson_16
-from aurora_lab.course.scenarios.lesson_16 import (
-    BUILT,
-    FORGETFUL,
-    HOLDS_ROWS,
-    INDEX,
-    LOOKUPS,
-    Program,
-    Session,
+from aurora_lab.course.scenarios import pizzeria_workloads
+from aurora_lab.course.scenarios.pizzeria_incidents import LOCK_STOCK_SQL
+from aurora_lab.course.scenarios.pizzeria_programs import Program, Session
+from aurora_lab.course.scenarios.pizzeria_schema import (
+    CREATE_INDEX_SQL,
+    IDLE_TRANSACTION_PROGRAMS,
+    INDEX_STATUS_SQL,
+    LOOKUP_COLUMNS,
 )
-from aurora_lab.course.shift.shop import ACCOUNTANT, CONNECTED, DATABASE, KITCHEN, READER, SELLERS, Shop
-from aurora_lab.course.shift.staff import Clerk
+from aurora_lab.course.shift.clients import ShopClient
+from aurora_lab.course.shift.shop import (
+    ACCOUNTANT,
+    COUNT_CONNECTIONS_SQL,
+    DATABASE,
+    KITCHEN,
+    SELLERS,
+    TABLETS,
+    Shop,
+)
 
-# Incidents in which a program can't connect, or can't write. Each begins, and is undone when its time is over.
-
-TOO_MANY = 25
-"""Connections that a program opens, and never uses."""
-NEVER_WRITES = "default_transaction_read_only"
-
-
-@contextmanager
-def old_connection(shop: Shop, program: str) -> Iterator[None]:
-    """After a failover, a program has found its way back to the old writer, and is content with that."""
-    (seller,) = shop.of(program)
-    seller.keeps_connection = True
-    old = shop.writer()
-    seller.host = shop.host(old)
-    try:
-        shop.fail_over(program)
-        shop.wait(lambda: shop.ask(CONNECTED, program, on=old) == [[1]], f"{program} is connected to {old}")
-        seller.host = shop.cluster.endpoint
-        yield
-    finally:
-        seller.host = shop.cluster.endpoint
-        seller.keeps_connection = False
-        shop.hang_up(program)
-
-
-@contextmanager
-def old_endpoint(shop: Shop, program: str) -> Iterator[None]:
-    """A program uses an endpoint that leads to one instance, which isn't the writer any more after a failover."""
-    (seller,) = shop.of(program)
-    rds, name = shop.cluster.rds, {"DBClusterEndpointIdentifier": f"{program}-orders"}
-    made = rds.create_db_cluster_endpoint(
-        DBClusterIdentifier=shop.cluster.name, EndpointType="ANY", StaticMembers=[shop.writer()], **name
-    )
-    try:
-        shop.wait(
-            lambda: (
-                rds.describe_db_cluster_endpoints(**name)["DBClusterEndpoints"][0]["Status"] == "available"
-            ),
-            "the endpoint is available",
-        )
-        seller.host = made["Endpoint"]
-        shop.hang_up(program)
-        shop.fail_over(program)
-        yield
-    finally:
-        seller.host = shop.cluster.endpoint
-        shop.hang_up(program)
-        if rds.describe_db_cluster_endpoints(**name)["DBClusterEndpoints"]:
-            rds.delete_db_cluster_endpoint(**name)
-
-
-@contextmanager
-def old_password(shop: Shop, program: str) -> Iterator[None]:
-    """A program's password is good until yesterday, and somebody has restarted the program."""
-    shop.ask(f"alter role {program} valid until 'yesterday'")
-    shop.hang_up(program)
-    try:
-        yield
-    finally:
-        shop.ask(f"alter role {program} valid until 'infinity'")
-
-
-@contextmanager
-def no_connections(shop: Shop, program: str) -> Iterator[None]:
-    """A program has opened so many connections that there is none left for those who lose theirs."""
-
-    def hoard(session: Session, told: Event) -> None:
-        with ExitStack() as stack:
-            for _ in range(TOO_MANY):
-                more = shop.cluster.connect(user=program, application_name=program)
-                stack.callback(more.close)
-                more.execute("select 1")
-            full.set()
-            while not told.wait(0.1):
-                session.execute("select 1")
-
-    full = Event()
-    clerk = Clerk(shop.cluster.endpoint, program, hoard, stays=False)
-    clerk.start()
-    try:
-        shop.wait(full.is_set, f"{program} has its connections")
-        victims = sum(shop.ask(CONNECTED, each)[0][0] for each in set(SELLERS))
-        here = "select count(*) from pg_stat_activity where datname = %s and backend_type = 'client backend'"
-        ((there,),) = shop.ask(here, DATABASE)
-        shop.ask(
-            f"alter database {DATABASE} connection limit {there - victims - 1}"
-        )  # this one was counted, too
-        noticed = {each: len(each.cuts) for each in shop.sellers}
-        for name in set(SELLERS):
-            shop.hang_up(name)
-        shop.wait(
-            lambda: all(len(each.cuts) > many for each, many in noticed.items()), "everybody is cut off"
-        )
-        yield
-    finally:
-        shop.ask(f"alter database {DATABASE} connection limit -1")
-        shop.dismiss(clerk)
-
-
-@contextmanager
-def read_only(shop: Shop, program: str) -> Iterator[None]:
-    """Somebody has kept a program from writing during an upgrade, and has forgotten to undo that."""
-    shop.ask(f"alter role {program} set {NEVER_WRITES} = on")
-    shop.hang_up(program)
-    try:
-        yield
-    finally:
-        shop.ask(f"alter role {program} reset {NEVER_WRITES}")
-        shop.hang_up(program)
-
-
-# Incidents in which a program holds others up, or itself. Each begins, and is undone when its time is over.
+LEAKED_CONNECTIONS = 25
+"""The number of connections that a program opens and never uses."""
+READ_ONLY_SETTING = "default_transaction_read_only"
 
 DEAD_ROWS = 50_000
-KITCHEN_SECONDS = 2.0
-"""The kitchen changes the menu so often. For a moment, it needs the table for itself."""
-
-
-@contextmanager
-def forgotten(shop: Shop, program: str) -> Iterator[None]:
-    """A program has changed all rows of the stock, and forgotten to commit."""
-    clerk = Clerk(shop.cluster.endpoint, program, lesson_16.leave_open(HOLDS_ROWS), stays=False)
-    clerk.start()
-    holds = """select exists (select from pg_stat_activity
-      where application_name = %s and backend_xid is not null and state = 'idle in transaction')"""
-    try:
-        shop.wait(lambda: shop.ask(holds, program) == [[True]], f"{program} holds the rows")
-        yield
-    finally:
-        shop.dismiss(clerk)
-
-
-@contextmanager
-def no_index(shop: Shop, program: str) -> Iterator[None]:
-    """Somebody has dropped the index that a program needs."""
-    column = LOOKUPS[program]
-    for name, _, _ in shop.ask(BUILT, column):
-        shop.ask(f"drop index {name}")
-    try:
-        yield
-    finally:
-        if not any(valid for _, valid, _ in shop.ask(BUILT, column)):
-            with shop.cluster.connect() as owner:
-                owner.execute(INDEX.format(column=column).encode())
-
-
-@contextmanager
-def dead_rows(shop: Shop, program: str) -> Iterator[None]:
-    """On the reader, a program wants to see the menu as it was, while somebody tries out dishes on the writer."""
-    # On the writer, they would hardly notice: there, dead rows are marked as such when somebody meets them.
-    shop.wait(lambda: _tablets_read_there(shop), "the tablets read from a reader")
-    look = "set transaction isolation level repeatable read; select sum(price) from menu"
-    clerk = Clerk(shop.host(shop.reader()), program, lesson_16.leave_open(look), stays=False)
-    shop.hire(clerk)
-    heard = "select exists (select from aurora_replica_status() where feedback_xmin::text <> '0')"
-    try:
-        shop.wait(lambda: shop.ask(heard) == [[True]], "the writer knows what the reader needs")
-        shop.ask(f"insert into menu select -n, 0 from generate_series(1, {DEAD_ROWS}) n")
-        shop.ask("delete from menu where dish < 0")
-        yield
-    finally:
-        shop.dismiss(clerk)
-
-
-@contextmanager
-def migration(shop: Shop, program: str) -> Iterator[None]:
-    """A report reads the orders, a new column waits for it, and everybody else waits for the column."""
-    reads = Clerk(shop.cluster.endpoint, ACCOUNTANT, lesson_16.leave_open("select * from orders limit 1"))
-    changes = Program(
-        shop.cluster.endpoint, program, lesson_16.add_column, user=shop.cluster.login.user, stays=False
-    )
-    shop.others.append(shop.hire(reads))
-    changes.start()
-    waits = "select exists (select from pg_locks where not granted and mode = 'AccessExclusiveLock')"
-    try:
-        shop.wait(lambda: shop.ask(waits) == [[True]], f"{program} waits for the orders")
-        yield
-    finally:
-        shop.dismiss(changes)
-        shop.others.remove(reads)
-        shop.dismiss(reads)
-
-
-@contextmanager
-def report(shop: Shop, program: str) -> Iterator[None]:
-    """A program reads the menu on each reader, again and again, and each change of the menu has to wait there.
-
-    Aurora ends its session after a while. It comes back at once.
-    """
-    shop.wait(lambda: _tablets_read_there(shop), "the tablets read from a reader")
-    look = lesson_16.leave_open("select sum(price) from menu")
-    reads = [Clerk(shop.host(reader), program, look) for reader in shop.cluster.roles()[1]]
-    changes = Clerk(
-        shop.cluster.endpoint,
-        KITCHEN,
-        lambda session, _told: session.execute("alter table menu alter price set default 9"),
-        KITCHEN_SECONDS,
-        user=shop.cluster.login.user,
-    )
-    with ExitStack() as stack:
-        stack.callback(shop.ask, f"alter role {program} login connection limit -1")
-        stack.callback(shop.ask, f"alter role {program} reset all")
-        for each in reads:
-            stack.callback(shop.dismiss, shop.hire(each))
-        shop.others.append(shop.hire(changes))
-        stack.callback(shop.dismiss, changes)
-        stack.callback(shop.others.remove, changes)
-        yield
-
-
-def _tablets_read_there(shop: Shop) -> bool:
-    """Whether they do. If not, they connect again: a failover may have made a writer of their reader."""
-    if any(shop.ask(CONNECTED, READER, on=each) != [[0]] for each in shop.cluster.roles()[1]):
-        return True
-    now = time.monotonic()
-    shop.hang_up(READER)
-    shop.wait(lambda: shop.of(READER)[0].served[-1:] > [now], "the tablets are back")
-    return False
-
-
-# The incidents.
+MENU_CHANGE_SECONDS = 2.0
+"""How often the kitchen alters the menu table, which briefly takes an exclusive lock."""
 
 CAUSES = {
     "lock": "others wait for a lock because of it",
@@ -255,23 +49,264 @@ CAUSES = {
     "reader": "it tries to write, and is connected to a reader",
     "setting": "a setting keeps it from writing",
 }
-"""What can be wrong with a program, by the word that names it."""
+"""The possible diagnoses, by the keyword that the learner types."""
+
+
+@contextmanager
+def inject_stale_connection(shop: Shop, program: str) -> Iterator[None]:
+    """After a failover, a program reconnects to the old writer and keeps that connection."""
+    (seller,) = shop.sellers_named(program)
+    seller.keeps_read_only_connection = True
+    old_writer = shop.writer_id()
+    seller.host = shop.instance_endpoint(old_writer)
+    try:
+        shop.fail_over(program)
+        shop.wait_until(
+            lambda: shop.admin_query(COUNT_CONNECTIONS_SQL, program, on=old_writer) == [[1]],
+            f"{program} is connected to {old_writer}",
+        )
+        seller.host = shop.cluster.endpoint
+        yield
+    finally:
+        seller.host = shop.cluster.endpoint
+        seller.keeps_read_only_connection = False
+        shop.terminate_sessions(program)
+
+
+@contextmanager
+def inject_stale_endpoint(shop: Shop, program: str) -> Iterator[None]:
+    """A program uses a custom endpoint for one instance, which is no longer the writer after a failover."""
+    (seller,) = shop.sellers_named(program)
+    rds, name = shop.cluster.rds, {"DBClusterEndpointIdentifier": f"{program}-orders"}
+    endpoint = rds.create_db_cluster_endpoint(
+        DBClusterIdentifier=shop.cluster.name, EndpointType="ANY", StaticMembers=[shop.writer_id()], **name
+    )
+    try:
+        shop.wait_until(
+            lambda: (
+                rds.describe_db_cluster_endpoints(**name)["DBClusterEndpoints"][0]["Status"] == "available"
+            ),
+            "the endpoint is available",
+        )
+        seller.host = endpoint["Endpoint"]
+        shop.terminate_sessions(program)
+        shop.fail_over(program)
+        yield
+    finally:
+        seller.host = shop.cluster.endpoint
+        shop.terminate_sessions(program)
+        if rds.describe_db_cluster_endpoints(**name)["DBClusterEndpoints"]:
+            rds.delete_db_cluster_endpoint(**name)
+
+
+@contextmanager
+def inject_expired_password(shop: Shop, program: str) -> Iterator[None]:
+    """A program's password expired yesterday, and the program is restarted."""
+    shop.admin_query(f"alter role {program} valid until 'yesterday'")
+    shop.terminate_sessions(program)
+    try:
+        yield
+    finally:
+        shop.admin_query(f"alter role {program} valid until 'infinity'")
+
+
+@contextmanager
+def inject_connection_exhaustion(shop: Shop, program: str) -> Iterator[None]:
+    """A program opens so many connections that disconnected programs can't reconnect."""
+
+    def hoard(session: Session, stop: Event) -> None:
+        with ExitStack() as stack:
+            for _ in range(LEAKED_CONNECTIONS):
+                connection = shop.cluster.connect(user=program, application_name=program)
+                stack.callback(connection.close)
+                connection.execute("select 1")
+            full.set()
+            while not stop.wait(0.1):
+                session.execute("select 1")
+
+    full = Event()
+    culprit = ShopClient(shop.cluster.endpoint, program, hoard, reconnects=False)
+    culprit.start()
+    try:
+        shop.wait_until(full.is_set, f"{program} has its connections")
+        victims = sum(shop.admin_query(COUNT_CONNECTIONS_SQL, name)[0][0] for name in set(SELLERS))
+        count_sql = (
+            "select count(*) from pg_stat_activity where datname = %s and backend_type = 'client backend'"
+        )
+        ((connected,),) = shop.admin_query(count_sql, DATABASE)
+        shop.admin_query(
+            f"alter database {DATABASE} connection limit {connected - victims - 1}"
+        )  # the count included this query's connection
+        disconnect_counts = {seller: len(seller.disconnects) for seller in shop.sellers}
+        for name in set(SELLERS):
+            shop.terminate_sessions(name)
+        shop.wait_until(
+            lambda: all(len(seller.disconnects) > count for seller, count in disconnect_counts.items()),
+            "everybody is cut off",
+        )
+        yield
+    finally:
+        shop.admin_query(f"alter database {DATABASE} connection limit -1")
+        shop.stop_program(culprit)
+
+
+@contextmanager
+def inject_read_only_role(shop: Shop, program: str) -> Iterator[None]:
+    """A program's role was made read-only for an upgrade, and the setting was never reset."""
+    shop.admin_query(f"alter role {program} set {READ_ONLY_SETTING} = on")
+    shop.terminate_sessions(program)
+    try:
+        yield
+    finally:
+        shop.admin_query(f"alter role {program} reset {READ_ONLY_SETTING}")
+        shop.terminate_sessions(program)
+
+
+@contextmanager
+def inject_open_transaction(shop: Shop, program: str) -> Iterator[None]:
+    """A program updates all rows of the stock table and never commits."""
+    culprit = ShopClient(
+        shop.cluster.endpoint,
+        program,
+        pizzeria_workloads.build_idle_transaction_work(LOCK_STOCK_SQL),
+        reconnects=False,
+    )
+    culprit.start()
+    holds_rows_sql = """select exists (select from pg_stat_activity
+      where application_name = %s and backend_xid is not null and state = 'idle in transaction')"""
+    try:
+        shop.wait_until(
+            lambda: shop.admin_query(holds_rows_sql, program) == [[True]], f"{program} holds the rows"
+        )
+        yield
+    finally:
+        shop.stop_program(culprit)
+
+
+@contextmanager
+def inject_missing_index(shop: Shop, program: str) -> Iterator[None]:
+    """The index that a program needs is dropped."""
+    column = LOOKUP_COLUMNS[program]
+    for name, _, _ in shop.admin_query(INDEX_STATUS_SQL, column):
+        shop.admin_query(f"drop index {name}")
+    try:
+        yield
+    finally:
+        if not any(valid for _, valid, _ in shop.admin_query(INDEX_STATUS_SQL, column)):
+            with shop.cluster.connect() as owner:
+                owner.execute(CREATE_INDEX_SQL.format(column=column).encode())
+
+
+@contextmanager
+def inject_table_bloat(shop: Shop, program: str) -> Iterator[None]:
+    """A program holds an old snapshot on the reader, while rows of the menu are inserted and deleted on the writer."""
+    # The writer's clients would hardly notice, because it marks dead rows as such when a query first visits them.
+    shop.wait_until(lambda: _ensure_tablets_on_reader(shop), "the tablets read from a reader")
+    snapshot_sql = "set transaction isolation level repeatable read; select sum(price) from menu"
+    culprit = ShopClient(
+        shop.instance_endpoint(shop.reader_id()),
+        program,
+        pizzeria_workloads.build_idle_transaction_work(snapshot_sql),
+        reconnects=False,
+    )
+    shop.start_program(culprit)
+    has_feedback_sql = "select exists (select from aurora_replica_status() where feedback_xmin::text <> '0')"
+    try:
+        shop.wait_until(
+            lambda: shop.admin_query(has_feedback_sql) == [[True]], "the writer knows what the reader needs"
+        )
+        shop.admin_query(f"insert into menu select -n, 0 from generate_series(1, {DEAD_ROWS}) n")
+        shop.admin_query("delete from menu where dish < 0")
+        yield
+    finally:
+        shop.stop_program(culprit)
+
+
+@contextmanager
+def inject_blocked_migration(shop: Shop, program: str) -> Iterator[None]:
+    """A report reads the orders, ADD COLUMN waits for its lock, and all other queries queue behind that."""
+    report_client = ShopClient(
+        shop.cluster.endpoint,
+        ACCOUNTANT,
+        pizzeria_workloads.build_idle_transaction_work("select * from orders limit 1"),
+    )
+    migrator = Program(
+        shop.cluster.endpoint,
+        program,
+        pizzeria_workloads.add_gift_column,
+        user=shop.cluster.login.user,
+        reconnects=False,
+    )
+    shop.bystanders.append(shop.start_program(report_client))
+    migrator.start()
+    is_blocked_sql = "select exists (select from pg_locks where not granted and mode = 'AccessExclusiveLock')"
+    try:
+        shop.wait_until(
+            lambda: shop.admin_query(is_blocked_sql) == [[True]], f"{program} waits for the orders"
+        )
+        yield
+    finally:
+        shop.stop_program(migrator)
+        shop.bystanders.remove(report_client)
+        shop.stop_program(report_client)
+
+
+@contextmanager
+def inject_replay_conflict(shop: Shop, program: str) -> Iterator[None]:
+    """A program keeps reading the menu on every reader, which blocks the replay of each change to that table.
+
+    Aurora ends its session after a while, but it reconnects immediately.
+    """
+    shop.wait_until(lambda: _ensure_tablets_on_reader(shop), "the tablets read from a reader")
+    read_menu = pizzeria_workloads.build_idle_transaction_work("select sum(price) from menu")
+    report_clients = [
+        ShopClient(shop.instance_endpoint(reader), program, read_menu) for reader in shop.cluster.roles()[1]
+    ]
+    kitchen = ShopClient(
+        shop.cluster.endpoint,
+        KITCHEN,
+        lambda session, _stop: session.execute("alter table menu alter price set default 9"),
+        MENU_CHANGE_SECONDS,
+        user=shop.cluster.login.user,
+    )
+    with ExitStack() as stack:
+        stack.callback(shop.admin_query, f"alter role {program} login connection limit -1")
+        stack.callback(shop.admin_query, f"alter role {program} reset all")
+        for client in report_clients:
+            stack.callback(shop.stop_program, shop.start_program(client))
+        shop.bystanders.append(shop.start_program(kitchen))
+        stack.callback(shop.stop_program, kitchen)
+        stack.callback(shop.bystanders.remove, kitchen)
+        yield
+
+
+def _ensure_tablets_on_reader(shop: Shop) -> bool:
+    """Return whether the tablets use a reader. If not, reconnect them, since a failover may have promoted theirs."""
+    if any(
+        shop.admin_query(COUNT_CONNECTIONS_SQL, TABLETS, on=reader) != [[0]]
+        for reader in shop.cluster.roles()[1]
+    ):
+        return True
+    now = time.monotonic()
+    shop.terminate_sessions(TABLETS)
+    shop.wait_until(lambda: shop.sellers_named(TABLETS)[0].sale_times[-1:] > [now], "the tablets are back")
+    return False
 
 
 @dataclass(frozen=True, slots=True)
 class Incident:
     name: str
     lesson: str
-    hard: bool
-    call: str
-    """It has the symptom, and an idea that doesn't help."""
-    truth: str
-    """What the page says afterwards; `{}` is the program."""
+    is_hard: bool
+    phone_call: str
+    """The caller's words: the symptom, and a suggestion that doesn't help."""
+    root_cause: str
+    """The explanation in the report. `{}` stands for the program."""
     cause: str
     """One of CAUSES."""
-    programs: tuple[str, ...]
-    """One of these is behind it."""
-    begins: Callable[[Shop, str], AbstractContextManager[None]]
+    suspects: tuple[str, ...]
+    """The programs that can cause it."""
+    inject: Callable[[Shop, str], AbstractContextManager[None]]
 
 
 INCIDENTS = (
@@ -282,8 +317,8 @@ INCIDENTS = (
         "There was a failover, it took two seconds, and we're still losing orders. Another failover?",
         "{} kept a connection to the old writer",
         "reader",
-        (*LOOKUPS,),
-        old_connection,
+        (*LOOKUP_COLUMNS,),
+        inject_stale_connection,
     ),
     Incident(
         "old endpoint",
@@ -292,8 +327,8 @@ INCIDENTS = (
         "There was a failover, and some orders don't come in any more. Is the new writer too small?",
         "{} has an endpoint of its own, which led to the old writer",
         "reader",
-        (*LOOKUPS,),
-        old_endpoint,
+        (*LOOKUP_COLUMNS,),
+        inject_stale_endpoint,
     ),
     Incident(
         "old password",
@@ -302,8 +337,8 @@ INCIDENTS = (
         "One of our programs was restarted, and it's as good as dead. Shall I restart it again?",
         "the password of {} had expired",
         "password",
-        (*LOOKUPS,),
-        old_password,
+        (*LOOKUP_COLUMNS,),
+        inject_expired_password,
     ),
     Incident(
         "no connections",
@@ -312,8 +347,8 @@ INCIDENTS = (
         "Nobody can sign in any more! Is the database down?",
         "{} had taken all connections",
         "connections",
-        FORGETFUL,
-        no_connections,
+        IDLE_TRANSACTION_PROGRAMS,
+        inject_connection_exhaustion,
     ),
     Incident(
         "migration",
@@ -322,8 +357,8 @@ INCIDENTS = (
         "Everything stands still, and all we wanted was a new column. Is the accountant's report to blame?",
         "{} waited to add a column, and everybody waited behind it",
         "lock",
-        FORGETFUL,
-        migration,
+        IDLE_TRANSACTION_PROGRAMS,
+        inject_blocked_migration,
     ),
     Incident(
         "read only",
@@ -332,8 +367,8 @@ INCIDENTS = (
         "We've been preparing the upgrade, and now some orders are refused. Do we have to upgrade at once?",
         "a setting kept {} from writing",
         "setting",
-        (*LOOKUPS,),
-        read_only,
+        (*LOOKUP_COLUMNS,),
+        inject_read_only_role,
     ),
     Incident(
         "forgotten transaction",
@@ -342,8 +377,8 @@ INCIDENTS = (
         "Every till is frozen! Can't you just restart the database?",
         "{} had locked the stock, and never committed",
         "lock",
-        FORGETFUL,
-        forgotten,
+        IDLE_TRANSACTION_PROGRAMS,
+        inject_open_transaction,
     ),
     Incident(
         "no index",
@@ -352,8 +387,8 @@ INCIDENTS = (
         "We're losing orders, and the processor is at its limit. Do we need a bigger instance?",
         "{} read all orders each time, without an index",
         "index",
-        (*LOOKUPS,),
-        no_index,
+        (*LOOKUP_COLUMNS,),
+        inject_missing_index,
     ),
     Incident(
         "dead rows",
@@ -362,8 +397,8 @@ INCIDENTS = (
         "The menu takes longer and longer to open. Shall we buy faster tills?",
         "{} kept a transaction open on the reader, and vacuum removed nothing",
         "vacuum",
-        FORGETFUL,
-        dead_rows,
+        IDLE_TRANSACTION_PROGRAMS,
+        inject_table_bloat,
     ),
     Incident(
         "report",
@@ -372,9 +407,9 @@ INCIDENTS = (
         "The tablets on the tables freeze all the time. Is it the Wi-Fi?",
         "{} kept reading the menu on the reader, and no change got through",
         "lock",
-        FORGETFUL,
-        report,
+        IDLE_TRANSACTION_PROGRAMS,
+        inject_replay_conflict,
     ),
 )
-KNOWN = {each.name: each for each in INCIDENTS}
-LESSONS = sorted({each.lesson for each in INCIDENTS})
+INCIDENTS_BY_NAME = {incident.name: incident for incident in INCIDENTS}
+REQUIRED_LESSONS = sorted({incident.lesson for incident in INCIDENTS})

@@ -1,6 +1,7 @@
-"""What a night has come to, in a file of the region's folder: it's there even if the cluster is gone.
+"""The record of a shift: outcomes, income and the learner's diagnoses.
 
-It's written every minute, so that a teacher sees a class's nights while they last.
+It is stored in the region's home, so it outlives the cluster. It is saved every minute, so that a teacher can follow
+a class's shifts as they run.
 """
 
 from __future__ import annotations
@@ -14,161 +15,161 @@ from collections.abc import Sequence
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
-from aurora_lab.course.shift.incidents import CAUSES, KNOWN
+from aurora_lab.course.shift.incidents import CAUSES, INCIDENTS_BY_NAME
 from aurora_lab.course.shift.shop import CLUSTER, DATABASE, PROGRAMS
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.testing.cluster import Login, ProgramCluster
 
-NUMBER, TITLE = "99", "A night on call"
-"""Where lessons have a number and a title, as in gradebooks."""
+SHIFT_LESSON_NUMBER, SHIFT_TITLE = "99", "A night on call"
+"""Used where a lesson's number and title are expected, as in gradebooks."""
+
+NO_SHIFT_MESSAGE = "There's no shift to remember: none has got as far as the first call."
+
+SPARKLINE_LEVELS = "▁▂▃▄▅▆▇█"
+SPARKLINE_ZERO = "·"
 
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """How one incident went."""
+    """The result of one incident."""
 
     name: str
     program: str
-    """The one behind it."""
+    """The program that caused it."""
     began: float
-    """Seconds since the night began."""
+    """Seconds since the start of the shift."""
     lasted: float
     fixed: bool
     answer: list[str] = field(default_factory=list)
-    """The program and the cause that were named last."""
+    """The program and the cause that the learner named last."""
     harmed: list[str] = field(default_factory=list)
     earned: int = 0
     expected: int = 0
     extra: int = 0
-    """What a colleague costs who has to fix it."""
+    """The cost of escalating to a colleague, in dollars."""
 
     @property
     def cost(self) -> int:
-        """In dollars: the income that was lost, and the colleague."""
+        """The lost income plus the cost of escalation, in dollars."""
         return max(0, self.expected - self.earned) + self.extra
 
     @property
-    def is_named(self) -> bool:
-        return self.answer == [self.program, KNOWN[self.name].cause]
+    def is_diagnosed(self) -> bool:
+        return self.answer == [self.program, INCIDENTS_BY_NAME[self.name].cause]
 
     @property
     def is_missed(self) -> bool:
-        """Whether it would have earned no point."""
-        return not (self.fixed and self.is_named) or bool(self.harmed)
+        """Whether it would earn no point: it wasn't fixed, wasn't diagnosed, or the fix did harm."""
+        return not (self.fixed and self.is_diagnosed) or bool(self.harmed)
 
 
 @dataclass(frozen=True, slots=True)
-class Night:
+class ShiftRecord:
     seed: int
     minutes: float
     day: str
     planned: int
-    """How many incidents it has if nobody cuts it short."""
+    """The number of incidents, if the shift isn't cut short."""
     outcomes: list[Outcome]
     earned: int = 0
     expected: int = 0
     income: list[list[int]] = field(default_factory=list)
-    """What each minute has brought, and what it could have brought. Nights of earlier releases have none."""
+    """The actual and expected income of each interval. Empty in the records of earlier releases."""
     step: float = 60.0
-    """How long a minute is, in seconds: a short night has more of them."""
+    """The length of an interval in seconds. It is less than a minute in a short shift."""
     closed: str = ""
-    """Why nobody could sell any more: `the cluster pizzeria was deleted`. Empty if that never happened."""
+    """Why sales stopped for good, such as `the cluster pizzeria was deleted`. Empty if they didn't."""
     again: list[str] = field(default_factory=list)
-    """The names of its incidents, if it has only those that were missed before."""
+    """The names of its incidents, if the shift replays those that were missed before."""
 
-    def missed(self) -> list[str]:
-        """The names of the incidents to try again. One that was missed before stays so until it goes well."""
-        met = {each.name: each.is_missed for each in self.outcomes}
-        return [name for name in self.again or met if met.get(name, True)]
+    def missed_incidents(self) -> list[str]:
+        """Return the names of the incidents to replay. A missed incident stays missed until it is handled well."""
+        is_missed = {outcome.name: outcome.is_missed for outcome in self.outcomes}
+        return [name for name in self.again or is_missed if is_missed.get(name, True)]
 
 
-def keep(home: Home, night: Night) -> None:
-    """Store how the night has gone so far."""
-    path = _file(home)
+def save_shift(home: Home, shift: ShiftRecord) -> None:
+    """Write the record atomically."""
+    path = _record_path(home)
     path.parent.mkdir(parents=True, exist_ok=True)
     temporary = path.with_suffix(f".{secrets.token_hex(4)}")
-    temporary.write_text(json.dumps(asdict(night)))
+    temporary.write_text(json.dumps(asdict(shift)))
     temporary.replace(path)
 
 
-def lately(home: Home, seconds: float = math.inf) -> Night | None:
-    """The last night in a region, which needn't run. None if there was none in so many seconds."""
-    path = _file(home)
+def load_recent_shift(home: Home, max_age_seconds: float = math.inf) -> ShiftRecord | None:
+    """Return a home's last shift, or None if there is none or it is too old. The region needn't be running."""
+    path = _record_path(home)
     try:
-        return night_in(path.read_text()) if time.time() - path.stat().st_mtime < seconds else None
+        return parse_shift(path.read_text()) if time.time() - path.stat().st_mtime < max_age_seconds else None
     except (OSError, ValueError, TypeError, KeyError):
         return None
 
 
-def _file(home: Home) -> Path:
+def _record_path(home: Home) -> Path:
     return home.folder / "course" / "night.json"
 
 
-def night_in(text: str) -> Night:
-    """A night as it was stored. Raises ValueError, TypeError, KeyError."""
+def parse_shift(text: str) -> ShiftRecord:
+    """Parse a stored record. Raises ValueError, TypeError, KeyError."""
     stored = json.loads(text)
-    # A class's page adds these up, and the file is a learner's.
-    income = [[int(came), int(expected)] for came, expected in stored.get("income", ())]
+    # Force these to integers: the class page adds them up, and a learner can edit the file.
+    income = [[int(earned), int(expected)] for earned, expected in stored.get("income", ())]
     numbers = {name: int(stored[name]) for name in ("planned", "earned", "expected")}
-    outcomes = [Outcome(**each) for each in stored["outcomes"]]
-    if unknown := {*(each.name for each in outcomes), *stored.get("again", ())} - KNOWN.keys():
+    outcomes = [Outcome(**outcome) for outcome in stored["outcomes"]]
+    if (
+        unknown := {*(outcome.name for outcome in outcomes), *stored.get("again", ())}
+        - INCIDENTS_BY_NAME.keys()
+    ):
         raise ValueError(f"there are no such incidents: {unknown}")
-    return Night(**{**stored, **numbers, "income": income, "outcomes": outcomes})
+    return ShiftRecord(**{**stored, **numbers, "income": income, "outcomes": outcomes})
 
 
-# Finds the last night on call of a region, also one of an earlier release.
-
-NONE = "There's no shift to remember: none has got as far as the first call."
-
-
-def last_night(home: Home) -> Night:
-    """The last one. Raises RegionError if there was none."""
+def require_last_shift(home: Home) -> ShiftRecord:
+    """Return the last shift, even if an earlier release stored it. Raise RegionError if there was none."""
     try:
-        return lately(home) or _of_earlier_release(ProgramCluster(home, CLUSTER, Login("", "", DATABASE)))
+        return load_recent_shift(home) or _load_legacy_shift(
+            ProgramCluster(home, CLUSTER, Login("", "", DATABASE))
+        )
     except LookupError as error:
-        raise RegionError(NONE) from error
+        raise RegionError(NO_SHIFT_MESSAGE) from error
 
 
-def _of_earlier_release(cluster: ProgramCluster) -> Night:
-    """A night from when the cluster's own database remembered it. Raises LookupError, RegionError."""
+def _load_legacy_shift(cluster: ProgramCluster) -> ShiftRecord:
+    """Read a shift from the cluster's database, where earlier releases stored it. Raises LookupError, RegionError."""
     writer = cluster.roles()[0]
     if cluster.administrate(writer, "select to_regclass('on_call.records') is null") == [[True]]:
         raise LookupError(CLUSTER)
     query = "select record::text from on_call.records order by at desc limit 1"
-    return night_in(cluster.administrate(writer, query)[0][0])
+    return parse_shift(cluster.administrate(writer, query)[0][0])
 
 
-# A night's income, minute by minute, as text.
-
-LEVELS = "▁▂▃▄▅▆▇█"
-NOTHING = "·"
-
-
-def marks(income: Sequence[Sequence[int]]) -> str:
-    """A mark for each minute: the higher, the more of what could have come in did. A dot where nothing did."""
+def income_sparkline(income: Sequence[Sequence[int]]) -> str:
+    """Return a bar for each interval that shows actual over expected income, or a dot if there was no income."""
     return "".join(
-        LEVELS[min(len(LEVELS) - 1, came * len(LEVELS) // max(1, expected))] if came else NOTHING
-        for came, expected in income
+        SPARKLINE_LEVELS[min(len(SPARKLINE_LEVELS) - 1, earned * len(SPARKLINE_LEVELS) // max(1, expected))]
+        if earned
+        else SPARKLINE_ZERO
+        for earned, expected in income
     )
 
 
-# What somebody on call says about an incident: a program, and a word for what is wrong with it.
-
-
 @dataclass(frozen=True, slots=True)
-class Answer:
+class Diagnosis:
+    """The learner's explanation of an incident: the culprit, and a keyword from CAUSES."""
+
     program: str
     cause: str
 
 
-def heard(line: str) -> Answer | None:
-    """The program and the cause that a line names, with any other words around them. None unless it's one of each."""
+def parse_diagnosis(line: str) -> Diagnosis | None:
+    """Return the diagnosis in a line of free text, or None unless it names exactly one program and one cause."""
     words = {_singular(word) for word in re.findall(r"[a-z]+", line.lower())}
-    programs = [each for each in PROGRAMS if _singular(each) in words]
-    causes = [each for each in CAUSES if _singular(each) in words]
+    programs = [name for name in PROGRAMS if _singular(name) in words]
+    causes = [name for name in CAUSES if _singular(name) in words]
     if len(programs) == len(causes) == 1:
-        return Answer(programs[0], causes[0])
+        return Diagnosis(programs[0], causes[0])
     return None
 
 

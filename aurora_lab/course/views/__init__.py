@@ -1,1 +1,1 @@
-"""The views for learners: the map of a cluster, bills, plots."""
+"""Visualizations for learners: the cluster map, bills and plots."""

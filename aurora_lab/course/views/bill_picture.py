@@ -1,36 +1,34 @@
-"""Bills as SVG: the costs of each design by section, and where Standard and I/O-Optimized cross. Pure."""
+"""Renders bills as SVG: each design's costs by section, and the break-even point of Standard and I/O-Optimized."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
-from datetime import datetime
 from fractions import Fraction
 from html import escape
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, Final
+from typing import Final
 
-from aurora_lab.course.views.picture import DIM, GROUND, INK, THEME, image, text
-from aurora_lab.emulator.client import client
-from aurora_lab.emulator.client.metering import (
-    CloudWatchMetrics,
-    MeteredUsage,
-    MetricSource,
-    measure_cluster_usage,
+from aurora_lab.course.views.drawing import (
+    BACKGROUND_COLOR,
+    DIM_TEXT_COLOR,
+    TEXT_COLOR,
+    THEME_CSS,
+    html_image,
+    svg_text,
 )
-from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET, Home
-from aurora_lab.models.billing import SECTIONS, Bill, BreakEven, bill, break_even, shown
-from aurora_lab.models.price_book import PriceBook
+from aurora_lab.models.billing import SECTIONS, Bill
+from aurora_lab.models.break_even import BreakEven
+from aurora_lab.models.money import format_money
 
 WIDTH = 760
-LEFT, RIGHT = 130, 110
-BAR, GAP = 26, 14
-LETTER = 7
+LEFT_MARGIN, RIGHT_MARGIN = 130, 110
+BAR_HEIGHT, BAR_GAP = 26, 14
+CHAR_WIDTH = 7
 """The approximate width of a letter in the legend."""
 CHART_HEIGHT = 220
-BEYOND = Fraction(9, 5)
-"""The end of the chart, as a multiple of the crossing."""
-COLOURS: Final[Mapping[str, str]] = MappingProxyType(
+X_AXIS_FACTOR = Fraction(9, 5)
+"""The end of the x axis, as a multiple of the break-even point."""
+SECTION_COLORS: Final[Mapping[str, str]] = MappingProxyType(
     dict(
         zip(
             SECTIONS,
@@ -39,94 +37,131 @@ COLOURS: Final[Mapping[str, str]] = MappingProxyType(
         )
     )
 )
-STANDARD, OPTIMIZED = "#d4682a", "#4a84d8"
+STANDARD_COLOR, IO_OPTIMIZED_COLOR = "#d4682a", "#4a84d8"
 
 
-def bill_svg(bills: Sequence[Bill], compared: BreakEven | None = None) -> str:
-    """One bar for each bill, on one scale; below, both storage types over the I/Os, if they were compared."""
-    parts, top = [*_bars(bills)], 44.0 + len(bills) * (BAR + GAP) + 34
-    if compared is not None and compared.io_spend:
-        parts.append(f"<g transform='translate(0 {top:g})'>{''.join(_crossing(compared))}</g>")
+def bill_svg(bills: Sequence[Bill], comparison: BreakEven | None = None) -> str:
+    """Draw a bar for each bill on a common scale. With `comparison`, add a chart of both storage types' costs."""
+    parts, top = [*_draw_bars(bills)], 44.0 + len(bills) * (BAR_HEIGHT + BAR_GAP) + 34
+    if comparison is not None and comparison.io_spend:
+        parts.append(f"<g transform='translate(0 {top:g})'>{''.join(_draw_break_even_chart(comparison))}</g>")
         top += CHART_HEIGHT + 90
-    title = escape(", ".join(each.title for each in bills))
+    title = escape(", ".join(item.title for item in bills))
     return (
         f"<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 {WIDTH} {top:g}' width='{WIDTH}' height='{top:g}' "
-        f"role='img' style=\"max-width:100%;height:auto;{THEME}\" "
+        f"role='img' style=\"max-width:100%;height:auto;{THEME_CSS}\" "
         f"font-family='system-ui, sans-serif'><title>Bill of {title}</title>"
-        f"<rect width='{WIDTH}' height='{top:g}' rx='8' fill='{GROUND}'/>"
+        f"<rect width='{WIDTH}' height='{top:g}' rx='8' fill='{BACKGROUND_COLOR}'/>"
         f"{''.join(parts)}</svg>\n"
     )
 
 
-def bill_image(bills: Sequence[Bill], compared: BreakEven | None = None) -> str:
-    """The bills as HTML for a notebook. The amounts must also be in the text beside it."""
-    titles = ", ".join(each.title for each in bills)
-    return image(bill_svg(bills, compared), WIDTH, f"bill of {titles}")
+def bill_image(bills: Sequence[Bill], comparison: BreakEven | None = None) -> str:
+    """Return the bills as an HTML image for a notebook. The accompanying text must also give the amounts."""
+    titles = ", ".join(item.title for item in bills)
+    return html_image(bill_svg(bills, comparison), WIDTH, f"bill of {titles}")
 
 
-def _bars(bills: Sequence[Bill]) -> Iterator[str]:
+def _draw_bars(bills: Sequence[Bill]) -> Iterator[str]:
     hours = float(bills[0].hours)
-    yield text(LEFT, 26, f"Dollars in {hours:,.4g} h, by what they are for", 14, INK, bold=True)
-    most = max((each.total for each in bills), default=Fraction(0)) or Fraction(1)
-    room = WIDTH - LEFT - RIGHT
+    yield svg_text(
+        LEFT_MARGIN, 26, f"Dollars in {hours:,.4g} h, by what they are for", 14, TEXT_COLOR, bold=True
+    )
+    max_total = max((item.total for item in bills), default=Fraction(0)) or Fraction(1)
+    plot_width = WIDTH - LEFT_MARGIN - RIGHT_MARGIN
     top = 44.0
-    for each in bills:
-        yield text(LEFT - 10, top + BAR * 0.7, _short(each.title), 13, INK, anchor="end")
-        x = float(LEFT)
-        for name, cost in each.sections().items():
-            width = float(cost / most) * room
+    for item in bills:
+        yield svg_text(
+            LEFT_MARGIN - 10,
+            top + BAR_HEIGHT * 0.7,
+            _truncate_title(item.title),
+            13,
+            TEXT_COLOR,
+            anchor="end",
+        )
+        x = float(LEFT_MARGIN)
+        for name, cost in item.section_totals().items():
+            width = float(cost / max_total) * plot_width
             yield (
-                f"<rect x='{x:.1f}' y='{top:g}' width='{width:.1f}' height='{BAR}' fill='{COLOURS[name]}' "
-                f"stroke='{GROUND}'><title>{escape(name)} {_money(cost)}</title></rect>"
+                f"<rect x='{x:.1f}' y='{top:g}' width='{width:.1f}' height='{BAR_HEIGHT}' "
+                f"fill='{SECTION_COLORS[name]}' "
+                f"stroke='{BACKGROUND_COLOR}'><title>{escape(name)} {_format_amount(cost)}</title></rect>"
             )
-            if width > LETTER * len(name) + 12:  # for people who can't see the colors
-                yield text(x + width / 2, top + BAR * 0.66, name, 12, "#fff", anchor="middle")
+            if width > CHAR_WIDTH * len(name) + 12:  # for people who can't see the colors
+                yield svg_text(x + width / 2, top + BAR_HEIGHT * 0.66, name, 12, "#fff", anchor="middle")
             x += width
-        yield text(x + 8, top + BAR * 0.7, _money(each.total), 13, INK)
-        top += BAR + GAP
-    x = float(LEFT)
-    for name in [name for name in SECTIONS if any(each.section(name) for each in bills)]:
-        yield f"<rect x='{x:g}' y='{top + 2:g}' width='11' height='11' fill='{COLOURS[name]}'/>"
-        yield text(x + 16, top + 12, name, 12, DIM)
-        x += 34 + LETTER * len(name)
+        yield svg_text(x + 8, top + BAR_HEIGHT * 0.7, _format_amount(item.total), 13, TEXT_COLOR)
+        top += BAR_HEIGHT + BAR_GAP
+    x = float(LEFT_MARGIN)
+    for name in [name for name in SECTIONS if any(item.section(name) for item in bills)]:
+        yield f"<rect x='{x:g}' y='{top + 2:g}' width='11' height='11' fill='{SECTION_COLORS[name]}'/>"
+        yield svg_text(x + 16, top + 12, name, 12, DIM_TEXT_COLOR)
+        x += 34 + CHAR_WIDTH * len(name)
 
 
-def _crossing(compared: BreakEven) -> Iterator[str]:
-    """Standard's cost rises with the I/Os, I/O-Optimized's doesn't; a point marks where they are equal."""
-    level, spent = compared.io_optimized.total, compared.spent
-    fixed = compared.standard.total - spent
-    widest = max(compared.io_spend * BEYOND, spent * Fraction(11, 10))
-    highest = max(fixed + widest, level) * Fraction(21, 20)
-    room, base = WIDTH - LEFT - RIGHT, CHART_HEIGHT + 30.0
+def _draw_break_even_chart(comparison: BreakEven) -> Iterator[str]:
+    """Draw Standard's cost, which rises with I/Os, I/O-Optimized's, which doesn't, and their intersection."""
+    optimized_cost, spent = comparison.io_optimized.total, comparison.standard_io_cost
+    fixed = comparison.standard.total - spent
+    max_spend = max(comparison.io_spend * X_AXIS_FACTOR, spent * Fraction(11, 10))
+    max_cost = max(fixed + max_spend, optimized_cost) * Fraction(21, 20)
+    plot_width, axis_y = WIDTH - LEFT_MARGIN - RIGHT_MARGIN, CHART_HEIGHT + 30.0
 
-    def at(spend: Fraction, cost: Fraction) -> tuple[float, float]:
-        return LEFT + float(spend / widest) * room, base - float(cost / highest) * CHART_HEIGHT
+    def to_point(spend: Fraction, cost: Fraction) -> tuple[float, float]:
+        return LEFT_MARGIN + float(spend / max_spend) * plot_width, axis_y - float(
+            cost / max_cost
+        ) * CHART_HEIGHT
 
-    yield text(LEFT, 14, "Standard or I/O-Optimized, over the I/Os", 14, INK, bold=True)
-    yield f"<path d='M{LEFT} {base - CHART_HEIGHT:g} V{base:g} H{WIDTH - RIGHT}' fill='none' stroke='{DIM}'/>"
+    yield svg_text(LEFT_MARGIN, 14, "Standard or I/O-Optimized, over the I/Os", 14, TEXT_COLOR, bold=True)
+    yield (
+        f"<path d='M{LEFT_MARGIN} {axis_y - CHART_HEIGHT:g} V{axis_y:g} H{WIDTH - RIGHT_MARGIN}' "
+        f"fill='none' stroke='{DIM_TEXT_COLOR}'/>"
+    )
     # Moves overlapping labels apart.
-    apart = max(0.0, 15 - float((level - fixed) / highest) * CHART_HEIGHT)
-    lines = ((STANDARD, "Standard", fixed, fixed + widest), (OPTIMIZED, "I/O-Optimized", level, level))
-    for colour, name, first, last in lines:
-        (x1, y1), (x2, y2) = at(Fraction(0), first), at(widest, last)
+    label_offset = max(0.0, 15 - float((optimized_cost - fixed) / max_cost) * CHART_HEIGHT)
+    lines = (
+        (STANDARD_COLOR, "Standard", fixed, fixed + max_spend),
+        (IO_OPTIMIZED_COLOR, "I/O-Optimized", optimized_cost, optimized_cost),
+    )
+    for color, name, first, last in lines:
+        (x1, y1), (x2, y2) = to_point(Fraction(0), first), to_point(max_spend, last)
         dashes = " stroke-dasharray='7 4'" if name != "Standard" else ""
         yield (
-            f"<line x1='{x1:.1f}' y1='{y1:.1f}' x2='{x2:.1f}' y2='{y2:.1f}' stroke='{colour}' stroke-width='2.5'"
+            f"<line x1='{x1:.1f}' y1='{y1:.1f}' x2='{x2:.1f}' y2='{y2:.1f}' stroke='{color}' stroke-width='2.5'"
             f"{dashes}/>"
         )
-        yield text(x2 + 6, y2 + 4, name, 12, colour)
-        yield text(LEFT - 10, y1 + 4 + apart * (name == "Standard"), _money(first), 12, DIM, anchor="end")
-    x, y = at(compared.io_spend, level)
-    yield f"<circle cx='{x:.1f}' cy='{y:.1f}' r='5' fill='{INK}'/>"
-    yield f"<line x1='{x:.1f}' y1='{y:.1f}' x2='{x:.1f}' y2='{base:g}' stroke='{DIM}' stroke-dasharray='2 3'/>"
-    yield text(x, base + 18, f"the same at {ios(compared.ios)} I/Os", 12, INK, anchor="middle")
+        yield svg_text(x2 + 6, y2 + 4, name, 12, color)
+        yield svg_text(
+            LEFT_MARGIN - 10,
+            y1 + 4 + label_offset * (name == "Standard"),
+            _format_amount(first),
+            12,
+            DIM_TEXT_COLOR,
+            anchor="end",
+        )
+    x, y = to_point(comparison.io_spend, optimized_cost)
+    yield f"<circle cx='{x:.1f}' cy='{y:.1f}' r='5' fill='{TEXT_COLOR}'/>"
+    yield (
+        f"<line x1='{x:.1f}' y1='{y:.1f}' x2='{x:.1f}' y2='{axis_y:g}' "
+        f"stroke='{DIM_TEXT_COLOR}' stroke-dasharray='2 3'/>"
+    )
+    yield svg_text(
+        x, axis_y + 18, f"the same at {format_io_count(comparison.ios)} I/Os", 12, TEXT_COLOR, anchor="middle"
+    )
     if spent:
-        x, y = at(spent, fixed + spent)
-        yield f"<circle cx='{x:.1f}' cy='{y:.1f}' r='5' fill='{STANDARD}' stroke='{INK}'/>"
-        yield text(x, base + 36, f"yours: {ios(spent / compared.io_price)}", 12, STANDARD, anchor="middle")
+        x, y = to_point(spent, fixed + spent)
+        yield f"<circle cx='{x:.1f}' cy='{y:.1f}' r='5' fill='{STANDARD_COLOR}' stroke='{TEXT_COLOR}'/>"
+        yield svg_text(
+            x,
+            axis_y + 36,
+            f"yours: {format_io_count(spent / comparison.io_price)}",
+            12,
+            STANDARD_COLOR,
+            anchor="middle",
+        )
 
 
-def ios(count: Fraction) -> str:
+def format_io_count(count: Fraction) -> str:
     """A rounded number of I/Os: `2.36 billion`."""
     for size, word in ((10**12, "trillion"), (10**9, "billion"), (10**6, "million")):
         if count >= size:
@@ -134,89 +169,9 @@ def ios(count: Fraction) -> str:
     return f"{float(count):,.0f}"
 
 
-def _money(amount: Fraction) -> str:
-    return shown(amount, fine=0 < amount < 1)
+def _format_amount(amount: Fraction) -> str:
+    return format_money(amount, fine=0 < amount < 1)
 
 
-def _short(title: str) -> str:
+def _truncate_title(title: str) -> str:
     return title if len(title) <= 17 else title[:16] + "…"
-
-
-# The bill of a cluster of the running region, as far as the region has measured its usage.
-
-if TYPE_CHECKING:
-    from aurora_lab.emulator.controlplane.home import RegionInfo
-
-
-@dataclass(frozen=True, slots=True)
-class ClusterBill:
-    """A cluster's usage and its price."""
-
-    metered: MeteredUsage
-    bill: Bill
-    break_even: BreakEven
-
-    def __repr__(self) -> str:
-        fine = self.bill.total < 1
-        lines = [f"{self.bill.title}, {float(self.bill.hours):.4g} lab hours: {shown(self.bill.total, fine)}"]
-        lines += [
-            f"  {shown(line.cost, fine)}  {line.what}: {float(line.quantity):.4g} {line.price.unit}"
-            f" at ${line.price.price:f} [{line.price.fact}]"
-            for line in self.bill.lines
-        ]
-        lines += [f"  not measured: {missing}" for missing in self.bill.not_measured]
-        return "\n".join([*lines, *(f"  {sentence}" for sentence in self.metered.assumptions)])
-
-    def _repr_mimebundle_(self, **_: object) -> dict[str, str]:
-        drawn = bill_image([self.bill], self.break_even)
-        # JupyterLab would take text between two dollar signs for a formula.
-        lines = f'<pre class="mathjax_ignore">{escape(repr(self))}</pre>'
-        return {"text/plain": repr(self), "text/html": drawn + lines}
-
-
-def cluster_bill(
-    home: Home,
-    cluster: str,
-    book: PriceBook,
-    *,
-    metrics: MetricSource | None = None,
-    since: datetime | None = None,
-    last_hours: Fraction | None = None,
-) -> ClusterBill:
-    """Price a cluster's usage, even if it is deleted, at `book`'s prices.
-
-    `since`: a moment of the real clock; `last_hours`: lab hours. `metrics`: by default the region's.
-    Raises RegionError, UnknownClusterError, PriceBookError.
-    """
-    ledger = client.call_lab_api(home, "ledger")
-    if metrics is None:
-        info = home.info()
-        assert info is not None, "it has just answered"
-        metrics = CloudWatchMetrics(_cloudwatch(info))
-    metered = measure_cluster_usage(
-        ledger, metrics, cluster, since=since, last_hours=last_hours, bytes_now=_bytes_now(home, cluster)
-    )
-    parts = (book, metered.usage, metered.start, metered.end)
-    return ClusterBill(metered, bill(*parts), break_even(*parts))
-
-
-def _bytes_now(home: Home, cluster: str) -> int | None:
-    for item in client.call_lab_api(home, "live")["clusters"]:
-        if item["id"] == cluster.lower() and (volume := item.get("volume")):
-            # 0 means that it hasn't been counted yet.
-            return int(volume["bytes_used"]) or None
-    return None
-
-
-def _cloudwatch(info: RegionInfo) -> Any:
-    import botocore.session  # noqa: PLC0415 - it takes its time
-    from botocore.config import Config  # noqa: PLC0415
-
-    return botocore.session.Session().create_client(
-        "cloudwatch",
-        region_name=info.region,
-        endpoint_url=info.url,
-        aws_access_key_id=DUMMY_KEY,
-        aws_secret_access_key=DUMMY_SECRET,
-        config=Config(proxies={}),
-    )

@@ -1,4 +1,4 @@
-"""The widget of the live map. Only imported to show one, because its libraries load slowly."""
+"""The live map's widget. It is imported only when needed, because its libraries load slowly."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import traitlets
 
 
 class MapWidget(anywidget.AnyWidget):
-    """`shown` is `Frame.plain()`."""
+    """Displays a frame. The trait that it synchronizes holds the result of `Frame.to_widget_state()`."""
 
     _esm = Path(__file__).with_name("live_map.js")
     _css = Path(__file__).with_name("live_map.css")

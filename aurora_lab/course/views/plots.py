@@ -1,4 +1,4 @@
-"""matplotlib's plots as HTML that follows the page's theme, because the PNG stays white in a dark one.
+"""Displays matplotlib plots as HTML that follows the page's theme, because a PNG stays white in a dark one.
 
 The PNG is included for front ends without HTML.
 """
@@ -8,36 +8,37 @@ from __future__ import annotations
 import struct
 from typing import Any
 
-from aurora_lab.course.views.picture import image
+from aurora_lab.course.views.drawing import html_image
 
-SHARP = 2
-"""Pixels of the picture for each pixel of the page."""
+PIXEL_RATIO = 2
+"""Image pixels per CSS pixel."""
 
 
-def follow_theme(shell: Any) -> None:
-    """Have a notebook's IPython show its plots that way. matplotlib is only imported when a lesson does.
+def register_plot_formatter(shell: Any) -> None:
+    """Make IPython display figures with `figure_mime_bundle`, without importing matplotlib.
 
-    This is no formatter for HTML, because matplotlib's backend removes those for figures when it starts.
+    It uses the MIME bundle formatter, because matplotlib's backend removes HTML formatters for figures when it
+    starts.
     """
-    bundles = shell.display_formatter.mimebundle_formatter
-    bundles.for_type_by_name("matplotlib.figure", "Figure", plot)
+    formatter = shell.display_formatter.mimebundle_formatter
+    formatter.for_type_by_name("matplotlib.figure", "Figure", figure_mime_bundle)
 
 
-def plot(figure: Any) -> dict[str, str]:
-    """The figure as an image, by media type; empty if the figure is."""
-    from IPython.core.pylabtools import print_figure  # noqa: PLC0415 - IPython is there where a figure is shown
+def figure_mime_bundle(figure: Any) -> dict[str, str]:
+    """Return the figure as an HTML image by MIME type, or {} for an empty figure."""
+    from IPython.core.pylabtools import print_figure  # noqa: PLC0415 - IPython is present wherever a figure is shown
 
-    drawn = print_figure(figure, "png", dpi=SHARP * figure.dpi)  # type: ignore[no-untyped-call]
-    if drawn is None:
+    png = print_figure(figure, "png", dpi=PIXEL_RATIO * figure.dpi)  # type: ignore[no-untyped-call]
+    if png is None:
         return {}
-    (width,) = struct.unpack(">I", drawn[16:20])
-    return {"text/html": image(drawn, width // SHARP, words(figure), kind="png")}
+    (width,) = struct.unpack(">I", png[16:20])
+    return {"text/html": html_image(png, width // PIXEL_RATIO, figure_alt_text(figure), subtype="png")}
 
 
-def words(figure: Any) -> str:
-    """The plot's titles and labels, for people who can't see it."""
-    found = list[str]()
+def figure_alt_text(figure: Any) -> str:
+    """Return the plot's titles and labels, for screen readers."""
+    labels = list[str]()
     for axes in figure.axes:
-        found += [axes.get_title(), axes.get_ylabel(), axes.get_xlabel()]
-        found += axes.get_legend_handles_labels()[1]
-    return "Plot: " + ", ".join(dict.fromkeys(text for text in found if text))
+        labels += [axes.get_title(), axes.get_ylabel(), axes.get_xlabel()]
+        labels += axes.get_legend_handles_labels()[1]
+    return "Plot: " + ", ".join(dict.fromkeys(text for text in labels if text))

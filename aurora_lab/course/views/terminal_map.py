@@ -1,4 +1,4 @@
-"""The live map for a terminal: the content of the picture in rich's tables."""
+"""Renders the live map for a terminal, with rich's tables."""
 
 from __future__ import annotations
 
@@ -10,33 +10,35 @@ from rich.panel import Panel
 from rich.table import Table
 from rich.text import Text
 
-from aurora_lab.course.views import words
-from aurora_lab.course.views.live_map import LIVE, Frame
-from aurora_lab.course.views.picture import chosen
-from aurora_lab.course.views.words import READER, WRITER, Status
+from aurora_lab.course.views import map_changes, text_map
+from aurora_lab.course.views.cluster_map import select_resources
+from aurora_lab.course.views.map_frames import LIVE, Frame
+from aurora_lab.course.views.text_map import READER, WRITER, LiveState
 
-STYLES = {WRITER: "bold dark_orange", READER: "blue"}
-SIGNS = {WRITER: "◆", READER: "○"}
-NARROW = 96
-"""Below this width in characters, the AZs are below one another."""
+ROLE_STYLES = {WRITER: "bold dark_orange", READER: "blue"}
+ROLE_SYMBOLS = {WRITER: "◆", READER: "○"}
+MIN_SIDE_BY_SIDE_WIDTH = 96
+"""In a terminal with fewer columns, the AZs are stacked."""
 
 
-def terminal_map(frame: Frame, cluster: str | None, width: int, *, keys: str = "") -> RenderableType:
-    """A whole frame. `keys`: how to end the map."""
-    clusters, databases = chosen(frame.seen, cluster)
+def render_terminal_map(
+    frame: Frame, cluster: str | None, width: int, *, key_help: str = ""
+) -> RenderableType:
+    """Render a frame. `key_help` tells the user how to quit."""
+    clusters, rds_instances = select_resources(frame.seen, cluster)
     zones = [str(frame.seen["region"]) + letter for letter in "abc"]
     parts: list[RenderableType] = []
-    if keys:
-        parts.append(Text(f"{frame.note} {keys}", "dim" if frame.state == LIVE else "bold"))
-        parts += [Text(line, "bold") for line in frame.said]
-    if not clusters and not databases:
-        parts.append(Text(words.nothing(cluster)))
+    if key_help:
+        parts.append(Text(f"{frame.status_line} {key_help}", "dim" if frame.state == LIVE else "bold"))
+        parts += [Text(line, "bold") for line in frame.recent_changes]
+    if not clusters and not rds_instances:
+        parts.append(Text(text_map.format_empty_map(cluster)))
     for item in clusters:
-        parts += _cluster(item, zones, width)
-    if databases:
-        parts += [Text("RDS DB instances", "bold"), _databases(databases, zones, width)]
-        parts += [Text(f"  {cause}", "bold red") for cause in words.problems(databases)]
-    for title, lines in words.lately(frame.seen):
+        parts += _render_cluster(item, zones, width)
+    if rds_instances:
+        parts += [Text("RDS DB instances", "bold"), _render_rds_instances(rds_instances, zones, width)]
+        parts += [Text(f"  {cause}", "bold red") for cause in text_map.unique_problems(rds_instances)]
+    for title, lines in text_map.recent_activity(frame.seen):
         parts += [
             Text(title, "bold"),
             *(Text(f"  {line}", no_wrap=True, overflow="ellipsis") for line in lines),
@@ -44,31 +46,44 @@ def terminal_map(frame: Frame, cluster: str | None, width: int, *, keys: str = "
     return Group(*parts)
 
 
-def _cluster(cluster: Status, zones: Sequence[str], width: int) -> list[RenderableType]:
+def _render_cluster(cluster: LiveState, zones: Sequence[str], width: int) -> list[RenderableType]:
     title = Text.assemble(("Cluster ", "bold"), (str(cluster["id"]), "bold"), f": {cluster['status']}")
-    leads = Table.grid(padding=(0, 1))
-    for pointer in words.pointers(cluster):
-        leads.add_row(
-            Text(f"  {pointer.label}", STYLES.get(pointer.kind, "magenta")),
-            Text(f"──▶ {pointer.target}", STYLES.get(pointer.kind, "magenta")),
+    endpoints = Table.grid(padding=(0, 1))
+    for endpoint in text_map.endpoint_routes(cluster):
+        endpoints.add_row(
+            Text(f"  {endpoint.label}", ROLE_STYLES.get(endpoint.kind, "magenta")),
+            Text(f"──▶ {endpoint.target_text}", ROLE_STYLES.get(endpoint.kind, "magenta")),
         )
-    boxes = {zone: [_instance(item) for item in cluster["instances"] if item["az"] == zone] for zone in zones}
-    causes = [Text(f"  {cause}", "bold red") for cause in words.problems([cluster, *cluster["instances"]])]
-    parts: list[RenderableType] = [title, *causes, leads, _columns(boxes, width, "no instance")]
+    boxes = {
+        zone: [_render_instance(item) for item in cluster["instances"] if item["az"] == zone]
+        for zone in zones
+    }
+    causes = [
+        Text(f"  {cause}", "bold red") for cause in text_map.unique_problems([cluster, *cluster["instances"]])
+    ]
+    parts: list[RenderableType] = [
+        title,
+        *causes,
+        endpoints,
+        _render_zone_panels(boxes, width, "no instance"),
+    ]
     if (volume := cluster.get("volume")) and volume["nodes"]:
-        parts.append(_volume(volume, zones, width))
+        parts.append(_render_volume(volume, zones, width))
     return parts
 
 
-def _columns(boxes: dict[str, list[Any]], width: int, nothing: str) -> RenderableType:
-    """A panel for each AZ, beside or below one another."""
+def _render_zone_panels(boxes: dict[str, list[Any]], width: int, empty_message: str) -> RenderableType:
+    """Render a panel for each AZ, side by side or stacked."""
     panels = [
         Panel(
-            Group(*items) if items else Text(nothing, "dim"), title=zone, title_align="left", padding=(0, 1)
+            Group(*items) if items else Text(empty_message, "dim"),
+            title=zone,
+            title_align="left",
+            padding=(0, 1),
         )
         for zone, items in boxes.items()
     ]
-    if width < NARROW:
+    if width < MIN_SIDE_BY_SIDE_WIDTH:
         return Group(*panels)
     grid = Table.grid(expand=True)
     for _ in panels:
@@ -77,51 +92,74 @@ def _columns(boxes: dict[str, list[Any]], width: int, nothing: str) -> Renderabl
     return grid
 
 
-def _instance(item: Status) -> Text:
+def _render_instance(item: LiveState) -> Text:
     role = str(item["role"])
-    return _box(
-        role, str(item["id"]), [f"{role}, {words.state(item)}", words.hardware(item), words.load(item)]
+    return _render_box(
+        role,
+        str(item["id"]),
+        [
+            f"{role}, {text_map.instance_status(item)}",
+            text_map.format_tier_and_class(item),
+            text_map.format_load(item),
+        ],
     )
 
 
-def _box(role: str, name: str, lines: Sequence[str]) -> Text:
-    told = "".join(f"\n  {line}" for line in lines)
-    return Text.assemble((f"{SIGNS[role]} {name}", STYLES[role]), told)
+def _render_box(role: str, name: str, lines: Sequence[str]) -> Text:
+    details = "".join(f"\n  {line}" for line in lines)
+    return Text.assemble((f"{ROLE_SYMBOLS[role]} {name}", ROLE_STYLES[role]), details)
 
 
-def _volume(volume: Status, zones: Sequence[str], width: int) -> RenderableType:
+def _render_volume(volume: LiveState, zones: Sequence[str], width: int) -> RenderableType:
     boxes = {
         zone: [
-            Text(f"{_sign(node)} {node['id']} {node['state']}{words.complete(node, ', ')}")
+            Text(f"{_node_symbol(node)} {node['id']} {node['state']}{text_map.format_node_scl(node, ', ')}")
             for node in volume["nodes"]
             if node["az"] == zone
         ]
         for zone in zones
     }
-    told = Text("\n  ".join([f"Cluster volume: {words.healthy(volume)}", *words.details(volume)]))
-    if not (volume["write_quorum"] and volume["read_quorum"]) and not words.at_rest(volume):
-        told.stylize("bold red")
-    return Group(told, _columns(boxes, width, "no storage node"))
+    summary = Text(
+        "\n  ".join(
+            [
+                f"Cluster volume: {text_map.format_volume_health(volume)}",
+                *text_map.format_volume_details(volume),
+            ]
+        )
+    )
+    if not (volume["write_quorum"] and volume["read_quorum"]) and not text_map.is_idle_or_starting(volume):
+        summary.stylize("bold red")
+    return Group(summary, _render_zone_panels(boxes, width, "no storage node"))
 
 
-def _sign(node: Status) -> str:
-    return "✓" if node["state"] == words.SYNC else "…" if node["state"] in words.PASSING else "✗"
+def _node_symbol(node: LiveState) -> str:
+    return (
+        "✓"
+        if node["state"] == text_map.IN_SYNC
+        else "…"
+        if node["state"] in map_changes.TRANSIENT_NODE_STATES
+        else "✗"
+    )
 
 
-def _databases(databases: Sequence[Status], zones: Sequence[str], width: int) -> RenderableType:
+def _render_rds_instances(
+    rds_instances: Sequence[LiveState], zones: Sequence[str], width: int
+) -> RenderableType:
     boxes: dict[str, list[Any]] = {zone: [] for zone in zones}
-    for item in databases:
-        led = ", ".join(item.get("leads_to") or ()) or "nothing"
-        told = [
-            f"{words.database_role(item)}, {words.state(item)}",
+    for item in rds_instances:
+        targets = ", ".join(item.get("leads_to") or ()) or "nothing"
+        lines = [
+            f"{text_map.format_rds_role(item)}, {text_map.instance_status(item)}",
             f"own storage, {item.get('class', '')}",
-            words.load(item),
-            f"endpoint ──▶ {led}",
+            text_map.format_load(item),
+            f"endpoint ──▶ {targets}",
         ]
         boxes.setdefault(str(item["az"]), []).append(
-            _box(READER if item.get("source") else WRITER, str(item["id"]), told)
+            _render_box(READER if item.get("source") else WRITER, str(item["id"]), lines)
         )
         if standby := item.get("standby"):
-            box = _box(READER, f"standby of {item['id']}", [words.standby_state(standby), "serves nobody"])
+            box = _render_box(
+                READER, f"standby of {item['id']}", [text_map.format_standby_state(standby), "serves nobody"]
+            )
             boxes.setdefault(str(standby["az"]), []).append(box)
-    return _columns(boxes, width, "no DB instance")
+    return _render_zone_panels(boxes, width, "no DB instance")

@@ -25,7 +25,9 @@ from botocore.exceptions import BotoCoreError, ClientError
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.metrics import NAMESPACE
-from aurora_lab.models.billing import ClusterUsage, Curve, Instance, Serverless, Span, Support, support_on
+from aurora_lab.models.curves import Curve
+from aurora_lab.models.extended_support import SupportTier, support_tier_on
+from aurora_lab.models.usage import ClusterUsage, InstanceSpan, InstanceUsage, ServerlessUsage
 
 GB: Final = 1 << 30
 SAMPLE_PERIOD_HOURS: Final = Fraction(5, 60)
@@ -151,7 +153,7 @@ def measure_cluster_usage(
             instance for item in instance_entries if (instance := _provisioned_instance(item, lab_time)).spans
         ),
         serverless=tuple(
-            Serverless(item["instance"], curves.serverless_capacity(item))
+            ServerlessUsage(item["instance"], curves.serverless_capacity(item))
             for item in instance_entries
             if any(span["class"] == SERVERLESS_CLASS for span in item["spans"])
         ),
@@ -188,10 +190,10 @@ def _billing_end(ledger: Mapping[str, Any], entry: Mapping[str, Any], now: datet
     return now if None in ends else max(map(datetime.fromisoformat, ends))
 
 
-def _extended_support(entry: Mapping[str, Any], now: datetime) -> Support:
+def _extended_support(entry: Mapping[str, Any], now: datetime) -> SupportTier:
     if entry["support"].endswith("-disabled"):
-        return Support.NONE
-    return support_on(int(entry["engine_version"].split(".")[0]), now.astimezone(UTC).date())
+        return SupportTier.NONE
+    return support_tier_on(int(entry["engine_version"].split(".")[0]), now.astimezone(UTC).date())
 
 
 class _MetricCurves:
@@ -280,10 +282,10 @@ def _find_cluster_entry(ledger: Mapping[str, Any], cluster: str) -> Mapping[str,
     return max(entries, key=lambda entry: (entry["end"] is None, entry["start"]))
 
 
-def _provisioned_instance(entry: Mapping[str, Any], lab_time: LabTimeConverter) -> Instance:
+def _provisioned_instance(entry: Mapping[str, Any], lab_time: LabTimeConverter) -> InstanceUsage:
     """Return the instance with only the spans in which it had a provisioned class."""
     spans = [
-        Span(
+        InstanceSpan(
             _to_lab_hours(span["start"], lab_time),
             _to_lab_hours(span["end"], lab_time) if span["end"] else None,
             span["class"],
@@ -291,7 +293,7 @@ def _provisioned_instance(entry: Mapping[str, Any], lab_time: LabTimeConverter) 
         for span in entry["spans"]
         if span["class"] != SERVERLESS_CLASS
     ]
-    return Instance(entry["instance"], tuple(spans))
+    return InstanceUsage(entry["instance"], tuple(spans))
 
 
 def _billed_snapshot_size(

@@ -31,7 +31,7 @@ from aurora_lab.emulator.controlplane.state.clock import LabClock
 from aurora_lab.emulator.controlplane.state.component import ReconcilingComponent
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind
-from aurora_lab.models.metric_alarm import BEYOND, evaluation_range, judge
+from aurora_lab.models.metric_alarm import COMPARISON_OPERATORS, evaluate_alarm, evaluation_range
 from aurora_lab.models.target_tracking import AlarmState
 
 ALARM: Final = Kind[Document]("MetricAlarm")
@@ -273,12 +273,14 @@ class AlarmEvaluator(ReconcilingComponent):
         if not any(datapoints) and now - self._started_at < minute * alarm.period / 60 * len(datapoints):
             return  # The region has just started, and has no measurements yet.
         breaching = [
-            None if point is None else BEYOND[alarm.comparison_operator](point.value, alarm.threshold)
+            None
+            if point is None
+            else COMPARISON_OPERATORS[alarm.comparison_operator](point.value, alarm.threshold)
             for point in datapoints
         ]
         old_state, periods = AlarmState(alarm.state_value), alarm.evaluation_periods
         needed = alarm.datapoints_to_alarm or periods
-        state = judge(breaching, needed, periods, alarm.treat_missing_data or "missing", old_state)
+        state = evaluate_alarm(breaching, needed, periods, alarm.treat_missing_data or "missing", old_state)
         if state is not old_state:
             data = {
                 "recentDatapoints": [point.value for point in datapoints if point],

@@ -9,12 +9,12 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from aurora_lab.emulator.dataplane.types import ClusterError
-from aurora_lab.models import quorum
-from aurora_lab.models.quorum import AURORA
+from aurora_lab.models import lsn
+from aurora_lab.models.quorum import AURORA_QUORUM
 
 NODE_NAMES = ("a1", "a2", "b1", "b2", "c1", "c2")
 """Two storage nodes in each of three AZs; the letter names the AZ."""
-WRITE_QUORUM, READ_QUORUM = AURORA.write, AURORA.read
+WRITE_QUORUM, READ_QUORUM = AURORA_QUORUM.write, AURORA_QUORUM.read
 QUORUM_COMMIT_STANDBYS = f"ANY {WRITE_QUORUM} ({', '.join(NODE_NAMES)})"
 """`synchronous_standby_names` of every instance. A commit waits until a write quorum has flushed it."""
 
@@ -68,12 +68,12 @@ class VolumeStatus:
     @property
     def has_write_quorum(self) -> bool:
         """Whether commits can be acknowledged."""
-        return AURORA.can_write(self.in_sync_count)
+        return AURORA_QUORUM.can_write(self.in_sync_count)
 
     @property
     def has_read_quorum(self) -> bool:
         """Whether the volume can be opened again if its writer fails now."""
-        return AURORA.can_read(sum(node.state not in FAULT_STATES.values() for node in self.nodes))
+        return AURORA_QUORUM.can_read(sum(node.state not in FAULT_STATES.values() for node in self.nodes))
 
 
 def compute_volume_lsns(scls: Iterable[int], record_ends: Iterable[int]) -> tuple[int, int, int]:
@@ -81,5 +81,5 @@ def compute_volume_lsns(scls: Iterable[int], record_ends: Iterable[int]) -> tupl
 
     The volume is one protection group, so its VCL is the PGCL.
     """
-    complete_lsn = quorum.pgcl(scls)
-    return complete_lsn, complete_lsn, quorum.vdl(record_ends, complete_lsn)
+    complete_lsn = lsn.protection_group_complete_lsn(scls)
+    return complete_lsn, complete_lsn, lsn.volume_durable_lsn(record_ends, complete_lsn)

@@ -81,9 +81,9 @@ def alike(
 def _of_the_course(lesson: str) -> tuple[set[str], set[bytes]]:
     """The words and the traces that anybody may have. Raises CourseError."""
     places = find_places()
-    files: list[Path] = [places.lesson(lesson)]
+    files: list[Path] = [places.notebook_path(lesson)]
     with suppress(CourseError):  # a course for learners has no solutions
-        files += filter(Path.exists, [places.source(lesson).with_suffix(".ipynb")])
+        files += filter(Path.exists, [places.source_path(lesson).with_suffix(".ipynb")])
     texts = [cell.source for path in files for cell in notebooks.read(path).cells]
     texts += [re.sub(r"### \w+ SOLUTION", "", text) for text in texts]
     texts += [path.read_text(encoding="utf-8") for path in places.check_files(lesson)]

@@ -7,16 +7,19 @@ from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
 
-from aurora_lab.course.places import Entry
-from aurora_lab.course.progress import LessonRecord, Progress
-from aurora_lab.course.shift.record import TITLE, lately
+from aurora_lab.course.lesson_record import LessonRecord
+from aurora_lab.course.places import CatalogEntry
+from aurora_lab.course.progress import ProgressLog
+from aurora_lab.course.shift.record import SHIFT_TITLE, load_recent_shift
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.grader.submissions.gradebook import as_text, write_table
 
 HEAD = ("learner", "lesson", "solved", "of", "done", "exercises", "first solved", "last solved")
 
 
-def write_attendance(path: Path, homes: Mapping[str, Home], lessons: Sequence[Entry], *, night: bool) -> None:
+def write_attendance(
+    path: Path, homes: Mapping[str, Home], lessons: Sequence[CatalogEntry], *, night: bool
+) -> None:
     """A line for each learner and lesson that they began, and one for whoever only signed in. Raises OSError."""
     lines: list[Sequence[str]] = [HEAD]
     for name, home in homes.items():
@@ -25,20 +28,24 @@ def write_attendance(path: Path, homes: Mapping[str, Home], lessons: Sequence[En
     write_table(path, lines)
 
 
-def _lessons(home: Home, lessons: Sequence[Entry]) -> Iterator[list[str]]:
-    done = Progress(home).done()
+def _lessons(home: Home, lessons: Sequence[CatalogEntry]) -> Iterator[list[str]]:
+    done = ProgressLog(home).solved_exercises()
     for lesson in lessons:
         solved = [name for name in lesson.exercises if name in done]
-        if solved or LessonRecord(home, lesson.number).is_worked_in():
+        if solved or LessonRecord(home, lesson.number).has_activity():
             times = sorted(filter(None, (_local(done[name]) for name in solved))) or [""]
-            counts = [str(len(solved)), str(len(lesson.exercises)), "no" if lesson.due(done) else "yes"]
+            counts = [
+                str(len(solved)),
+                str(len(lesson.exercises)),
+                "no" if lesson.unsolved_required(done) else "yes",
+            ]
             yield [f"{lesson.number} {lesson.title}", *counts, " ".join(solved), times[0], times[-1]]
 
 
 def _night(home: Home) -> Iterator[list[str]]:
-    if (night := lately(home)) is not None and night.outcomes:
+    if (night := load_recent_shift(home)) is not None and night.outcomes:
         well = sum(not each.is_missed for each in night.outcomes)
-        title = f"{TITLE} (what was missed before)" if night.again else TITLE
+        title = f"{SHIFT_TITLE} (what was missed before)" if night.again else SHIFT_TITLE
         is_done = len(night.outcomes) == night.planned
         yield [title, str(well), str(night.planned), "yes" if is_done else "no", "", "", ""]
 

@@ -1,4 +1,4 @@
-"""Finds out whose words a submission has, if each learner got their own course (see `own_words`)."""
+"""Finds out whose words a submission has, if each learner got their own course (see `build_word_substitution`)."""
 
 from __future__ import annotations
 
@@ -10,19 +10,19 @@ from itertools import count
 from typing import Any, Protocol
 
 from aurora_lab.course import notebooks
+from aurora_lab.course.lesson_source import LEARNER_ROLES
 from aurora_lab.course.notebooks import Notebook, NotebookError
 from aurora_lab.course.own_words import (
-    MARK,
-    TABLE,
-    lessons_with,
-    name_of,
-    numbered,
-    own_night,
-    own_words,
-    table,
+    VARIANT_METADATA_KEY,
+    WORD_TABLE_FILE,
+    build_word_substitution,
+    derive_numbered_key,
+    derive_shift_seed,
+    lessons_with_variants,
+    load_word_table,
+    variant_name,
 )
-from aurora_lab.course.places import Places
-from aurora_lab.course.source import LEARNERS
+from aurora_lab.course.places import CoursePaths
 from aurora_lab.grader.grade import Result
 
 STRANGER = "The roster doesn't name this learner, so the names in their copy of the lesson aren't known."
@@ -59,7 +59,7 @@ class Class(Protocol):
 class ClassWords:
     """The words of everybody in a class."""
 
-    def __init__(self, places: Places, roster: Class, seed: str) -> None:
+    def __init__(self, places: CoursePaths, roster: Class, seed: str) -> None:
         self._places = places
         self._roster = roster
         self._bare = {row: roster.key_of(row, seed) for row in roster.people()}
@@ -67,7 +67,7 @@ class ClassWords:
     @cached_property
     def keys(self) -> dict[int, str]:
         """Each learner's key. Only in rare cases do new learners change the key of others."""
-        names = len(table(self._places.checks / TABLE).names)
+        names = len(load_word_table(self._places.checks / WORD_TABLE_FILE).names)
         taken: set[int] = set()
         found = {}
         for row, bare in sorted(self._bare.items(), key=lambda item: item[1]):
@@ -75,12 +75,12 @@ class ClassWords:
             tries = (turn * names + (first + step) % names for turn in count() for step in range(names))
             number = next(each for each in tries if each not in taken)
             taken.add(number)
-            found[row] = numbered(bare, number)
+            found[row] = derive_numbered_key(bare, number)
         return found
 
     def differ(self, lesson: str) -> bool:
         """Whether each learner has other words in a lesson."""
-        return lesson in lessons_with(self._places.checks)
+        return lesson in lessons_with_variants(self._places.checks)
 
     def key_for(self, person: Any, lesson: str, notebook: Notebook) -> str:
         """The key for grading a learner's notebook; empty if the lesson is the same for everybody.
@@ -106,7 +106,7 @@ class ClassWords:
     def look_at_night(self, person: Any, seed: int, notebook: Notebook) -> None:
         """Raises NotebookError if a night on call isn't this learner's own."""
         row, keys = self._roster.row_of(person), self._by_mark(notebook)
-        if row is None or row not in keys or own_night(keys[row]) != seed:
+        if row is None or row not in keys or derive_shift_seed(keys[row]) != seed:
             raise NotebookError(OTHER_NIGHT)
 
     def noted(self, person: Any, results: Sequence[Result]) -> list[Result]:
@@ -124,7 +124,7 @@ class ClassWords:
             return ""
         words = {word.removesuffix("s") for word in re.findall(r"[a-z]+", result.answer.lower())}
         names = {
-            each: name_of(self._places.checks, result.lesson, int(key.partition("_")[2]))
+            each: variant_name(self._places.checks, result.lesson, int(key.partition("_")[2]))
             for each, key in self.keys.items()
         }
         others = [each for each, name in names.items() if name in words and name != names[row]]
@@ -136,23 +136,27 @@ class ClassWords:
         """The learners who got the notebook with this mark, and the mark as their key. Raises NotebookError for another
         class's mark.
         """
-        mark = notebook.metadata.get(MARK)
+        mark = notebook.metadata.get(VARIANT_METADATA_KEY)
         if not isinstance(mark, str):
             return {}
         found = re.fullmatch(r"[0-9a-f]{32}_([0-9]{1,6})", mark)
-        owners = [row for row, bare in self._bare.items() if found and numbered(bare, int(found[1])) == mark]
+        owners = [
+            row
+            for row, bare in self._bare.items()
+            if found and derive_numbered_key(bare, int(found[1])) == mark
+        ]
         if not owners:
             raise NotebookError(OTHER_CLASS)
         return dict.fromkeys(owners, mark)
 
     def _by_text(self, lesson: str, notebook: Notebook) -> dict[int, str]:
         """The learners whose lesson this could be, with their keys, or NOBODY; empty if its text is gone."""
-        lines = table(self._places.checks / TABLE).lessons[lesson]
+        lines = load_word_table(self._places.checks / WORD_TABLE_FILE).lessons[lesson]
         words = [re.compile(rf"\b{re.escape(ours[0])}\b") for ours, *_ in lines]
         given = [
             cell.source
-            for cell in notebooks.read(self._places.lesson(lesson)).cells
-            if notebooks.mark(cell).get("role") not in LEARNERS
+            for cell in notebooks.read(self._places.notebook_path(lesson)).cells
+            if notebooks.cell_mark(cell).get("role") not in LEARNER_ROLES
         ]
         telling = sorted(given, key=lambda text: -sum(bool(word.search(text)) for word in words))[:SAMPLE]
         there = {"".join(cell.source.split()) for cell in notebook.cells}
@@ -161,12 +165,12 @@ class ClassWords:
             return sum("".join(change(text).split()) in there for text in telling)
 
         fits = {
-            (row, key): fitting(own_words(self._places.checks, lesson, key))
+            (row, key): fitting(build_word_substitution(self._places.checks, lesson, key))
             for row, bare in self._bare.items()
             for key in (bare, self.keys[row])
         }
         best = max(fits.values(), default=0)
-        if MARK not in notebook.metadata and best <= (original := fitting(str)):
+        if VARIANT_METADATA_KEY not in notebook.metadata and best <= (original := fitting(str)):
             return {NOBODY: ""} if best < original else {}
         if best == 0:
             return {}

@@ -151,7 +151,7 @@ def exercises_of(lesson: str) -> Mapping[str, int]:
     Raises BrokenChecksError.
     """
     try:
-        file = find_places().check_file(lesson)
+        file = find_places().checks_path(lesson)
     except CourseError:
         return {}
     found = load_lesson(file).exercises

@@ -29,7 +29,7 @@ from pathlib import Path, PurePosixPath
 from typing import IO
 from zipfile import BadZipFile, ZipFile, ZipInfo
 
-from aurora_lab.course.notebooks import LARGEST_BYTES
+from aurora_lab.course.notebooks import MAX_NOTEBOOK_BYTES
 from aurora_lab.course.places import find_places
 from aurora_lab.grader.submissions.layout import owners
 from aurora_lab.grader.submissions.people import Person, Roster
@@ -178,7 +178,7 @@ class _Collector:
             if suffix not in COMPANIONS:
                 self._leave_out(name, _why(suffix))
             return
-        limit = LARGEST_BYTES if kind != ZIP else MOST_ZIPPED_BYTES - self._bytes
+        limit = MAX_NOTEBOOK_BYTES if kind != ZIP else MOST_ZIPPED_BYTES - self._bytes
         with archive.open(member) as opened:
             content = opened.read(min(limit, member.file_size) + 1)
         self._bytes += len(content)
@@ -220,7 +220,7 @@ def _kind(name: Path, open_it: Callable[[], IO[bytes]]) -> str:
             is_json = head.lstrip(b"\xef\xbb\xbf\xff\xfe\0 \t\r\n").startswith(b"{")
             if not is_json and suffix not in (TEXT, *UNTYPED):
                 return ""
-            content = (head + file.read(LARGEST_BYTES)).replace(b"\0", b"")  # it may be UTF-16
+            content = (head + file.read(MAX_NOTEBOOK_BYTES)).replace(b"\0", b"")  # it may be UTF-16
     except (OSError, BadZipFile, EOFError, NotImplementedError, zlib.error):
         return ""
     if is_json:

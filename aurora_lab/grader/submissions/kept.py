@@ -14,7 +14,7 @@ from functools import cache
 from pathlib import Path
 from time import monotonic
 
-from aurora_lab.course.places import SHARED, CourseError, find_places
+from aurora_lab.course.places import SHARED_CHECKS_FILE, CourseError, find_places
 from aurora_lab.grader.report import Attempt, Submission, from_dict, write_reports
 from aurora_lab.grader.submissions.people import Person
 
@@ -39,7 +39,11 @@ def content_of(content: bytes) -> str:
 def _checks(lesson: str) -> bytes:
     try:
         places = find_places()
-        files = [places.lesson(lesson), places.checks / SHARED, *places.check_files(lesson)]
+        files = [
+            places.notebook_path(lesson),
+            places.checks / SHARED_CHECKS_FILE,
+            *places.check_files(lesson),
+        ]
         return hashlib.sha256(b"".join(file.read_bytes() for file in sorted(files))).digest()
     except (CourseError, OSError):
         return b""

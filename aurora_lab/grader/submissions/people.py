@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
 
-from aurora_lab.course.own_words import key_of
+from aurora_lab.course.own_words import derive_learner_key
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.submissions.tables import STANDARD, Dialect, TableError, read_table
 
@@ -183,7 +183,7 @@ class Roster:
 
     def key_of(self, number: int, seed: str) -> str:
         """What decides the words of the person in a row (see `own_words`)."""
-        return key_of(seed, learner_in(self.header, self.rows[number]))
+        return derive_learner_key(seed, learner_in(self.header, self.rows[number]))
 
     def _cells(self, number: int, role: Role) -> list[str]:
         named = zip(self.roles, self.rows[number], strict=False)

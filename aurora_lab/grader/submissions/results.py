@@ -10,9 +10,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from zipfile import ZIP_DEFLATED, ZipFile
 
-from aurora_lab.course.cards import Card, Mood
+from aurora_lab.course.cards import Card, Status
 from aurora_lab.course.places import find_places, read_catalog
-from aurora_lab.course.shift.record import NUMBER, TITLE
+from aurora_lab.course.shift.record import SHIFT_LESSON_NUMBER, SHIFT_TITLE
 from aurora_lab.grader.grade import Result
 from aurora_lab.grader.lessons import breakdown
 from aurora_lab.grader.report import Submission, markdown, title_of
@@ -84,7 +84,7 @@ def write_results(
         said.notes.append(f"By {FILE}, {'; '.join(high)}.")
     if roster is not None:
         titles = {entry.number: entry.title for entry in read_catalog(find_places().lessons)} | {
-            NUMBER: TITLE
+            SHIFT_LESSON_NUMBER: SHIFT_TITLE
         }
         said.notes += write_gradebook(folder / "gradebook.csv", roster, grades, titles, wishes)
         _name_strangers(learners, roster, said)
@@ -209,7 +209,7 @@ def _page(
 def _head(item: Counted) -> str:
     """The points of a lesson, and what a teacher has changed."""
     lesson, earned = item.attempt.lesson, item.attempt.exercises
-    what = TITLE if lesson == NUMBER else f"Lesson {lesson}"
+    what = SHIFT_TITLE if lesson == SHIFT_LESSON_NUMBER else f"Lesson {lesson}"
     parts = breakdown(lesson, item.exercises, exercises_of(lesson))
     lines = [f"<h2>{what}: {as_points(item.points)} of {item.attempt.of} points{parts}</h2>"]
     for change in item.changes:
@@ -248,9 +248,9 @@ def _exercise(result: Result) -> str:
 def _card(result: Result) -> Card:
     title = f"{title_of(result)}: {result.points} of {result.of}"
     if not result.answered:
-        return Card(Mood.OPEN, title, (("", result.seen),))
+        return Card(Status.PENDING, title, (("", result.seen),))
     if result.passed:
         remarks = [("Remark", f"An error that cost nothing, in {cell}") for cell in result.cells]
-        return Card(Mood.PASS, title, (("Seen", result.seen), *remarks))
+        return Card(Status.PASS, title, (("Seen", result.seen), *remarks))
     rows = (("Seen", result.seen), ("Expected", result.expected), ("Why", result.explanation))
-    return Card(Mood.FAIL, title, tuple(row for row in rows if row[1]))
+    return Card(Status.FAIL, title, tuple(row for row in rows if row[1]))

@@ -10,11 +10,11 @@ from datetime import datetime
 from pathlib import Path
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.answers import lesson_of, night_of
+from aurora_lab.course.cell_matching import detect_lesson, read_shift_seed
 from aurora_lab.course.notebooks import Notebook, NotebookError
-from aurora_lab.course.own_words import MARK, file_name
+from aurora_lab.course.own_words import VARIANT_METADATA_KEY, submission_file_name
 from aurora_lab.course.places import CourseError, find_places
-from aurora_lab.course.plaintext import to_notebook
+from aurora_lab.course.plaintext import text_to_notebook
 from aurora_lab.emulator.client.cleanup import clean_up_orphans
 from aurora_lab.emulator.runtime import ownership
 from aurora_lab.grader.far import grade_far
@@ -150,7 +150,7 @@ def _take_up(
     )
     try:
         stat = file.path.stat()
-        content = file.path.read_bytes() if stat.st_size <= notebooks.LARGEST_BYTES else b""
+        content = file.path.read_bytes() if stat.st_size <= notebooks.MAX_NOTEBOOK_BYTES else b""
     except OSError as error:
         return False, replace(begun, trouble=f"It cannot be read ({error.strerror})."), None
     handed_in = datetime.fromtimestamp(stat.st_mtime).astimezone().isoformat(timespec="seconds")
@@ -161,8 +161,8 @@ def _take_up(
     if same is None or lesson not in ("", same.lesson) or (words and words.differ(same.lesson)):
         try:
             notebook = _read(file.path)
-            number = lesson or lesson_of(notebook, file.name)
-            if (own := lesson_of(notebook)) not in ("", number):
+            number = lesson or detect_lesson(notebook, file.name)
+            if (own := detect_lesson(notebook)) not in ("", number):
                 begun = replace(begun, contains=own)
             key = _key(notebook, number, person, words)
             same = grades.same(file.name, content + key.encode(), person)
@@ -178,7 +178,7 @@ def _take_up(
     exercises_of(number)  # broken checks are named now, and not when others have been graded
     # The name tells the grader which lesson it is.
     place.mkdir()
-    copy = place / file_name(number, key)
+    copy = place / submission_file_name(number, key)
     copy.write_bytes(notebooks.dumps(notebook).encode() if _is_text(file.path) else content)
     return False, replace(begun, digest=digest_of(content + key.encode(), number)), copy
 
@@ -198,16 +198,16 @@ def _trouble(file: File, content: bytes, error: NotebookError) -> str:
 
 def _key(notebook: Notebook, lesson: str, person: Person, words: ClassWords | None) -> str:
     """The key of the words in a notebook (see `own_words`). Raises NotebookError, CourseError if it can't be graded."""
-    if (night := night_of(notebook)) is not None:
+    if (night := read_shift_seed(notebook)) is not None:
         if words is not None:
             words.look_at_night(person, night, notebook)
         return ""
-    find_places().lesson(lesson)
+    find_places().notebook_path(lesson)
     if not notebook.cells:
         raise NotebookError("It is empty.")
     if words is not None:
         return words.key_for(person, lesson, notebook)
-    if notebook.metadata.get(MARK):
+    if notebook.metadata.get(VARIANT_METADATA_KEY):
         raise NotebookError(NO_SEED)
     return ""
 
@@ -223,6 +223,6 @@ def _read(path: Path) -> Notebook:
     if not _is_text(path):
         return notebooks.read(path)
     try:
-        return to_notebook(notebooks.decoded(path.read_bytes()))
+        return text_to_notebook(notebooks.decode_text(path.read_bytes()))
     except (OSError, UnicodeDecodeError) as error:
         raise NotebookError(f"{path} cannot be read: {error}") from error

@@ -16,7 +16,7 @@ from io import StringIO
 from itertools import islice, product
 from pathlib import Path
 
-from aurora_lab.course.notebooks import decoded
+from aurora_lab.course.notebooks import decode_text
 
 LARGEST_TABLE = 10_000_000
 HEADER_WITHIN = 50
@@ -130,7 +130,7 @@ def _text(path: Path) -> tuple[str, Dialect]:
     if content.startswith(WORKBOOKS):
         raise TableError(f"{path} is a workbook. Save it as CSV.")
     try:
-        text, dialect = decoded(content), _encoding_of(content)
+        text, dialect = decode_text(content), _encoding_of(content)
     except UnicodeDecodeError:
         text = content.decode("utf-8", WINDOWS)
         is_mixed = not content.decode("utf-8", "ignore").isascii()

@@ -13,7 +13,7 @@ import pytest
 from botocore.stub import Stubber
 
 from aurora_lab.cli.region import aws as commands
-from aurora_lab.course.real_aws.cells import RealAws
+from aurora_lab.course.real_aws.api import RealAws
 from support.lab_surroundings import lab_shell, plain_shell, write_profiles
 from support.no_way_out import no_way_out
 from support.stand_in_region import Run

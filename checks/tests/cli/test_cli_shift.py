@@ -11,11 +11,11 @@ import pytest
 from click.testing import CliRunner
 
 from aurora_lab.cli.main import main
-from aurora_lab.course.answers import night_of
+from aurora_lab.course.cell_matching import read_shift_seed
 from aurora_lab.course.notebooks import read
 from aurora_lab.course.places import HOME_PAGE
-from aurora_lab.course.shift.incidents import KNOWN
-from aurora_lab.course.shift.record import Night, Outcome, keep
+from aurora_lab.course.shift.incidents import INCIDENTS_BY_NAME
+from aurora_lab.course.shift.record import Outcome, ShiftRecord, save_shift
 from aurora_lab.emulator.controlplane.home import Home
 from support import further
 from support.local_region import eventually, local_region
@@ -61,7 +61,7 @@ def test_a_night_that_is_cut_short_leaves_what_there_is(
     assert "| nothing ✗" in text
     assert text in said.read_text(encoding="utf-8")
     assert again.stdout == text, again.stderr
-    assert night_of(read(page.with_suffix(".ipynb"))) == 7
+    assert read_shift_seed(read(page.with_suffix(".ipynb"))) == 7
 
 
 WELL = Outcome("no index", "vouchers", 61.0, 75.0, True, ["vouchers", "index"])
@@ -72,7 +72,7 @@ def test_a_night_of_what_was_missed_has_nothing_else_and_the_home_page_knows(tmp
     lost = Outcome("old password", "loyalty", 200.0, 9.0, False)
     (tmp_path / HOME_PAGE).write_text("")
     with local_region() as region:
-        keep(region.home, Night(7, 45, "2027-01-02", 5, [WELL, lost]))
+        save_shift(region.home, ShiftRecord(7, 45, "2027-01-02", 5, [WELL, lost]))
         done = subprocess.run(
             [
                 sys.executable,
@@ -97,7 +97,7 @@ def test_a_night_of_what_was_missed_has_nothing_else_and_the_home_page_knows(tmp
     assert "Fixed in time: **0 of 1**" in text
     assert "valid until 'infinity'" in text
     assert "loyalty" not in text
-    assert KNOWN[lost.name].call in " ".join(done.stdout.split())
+    assert INCIDENTS_BY_NAME[lost.name].phone_call in " ".join(done.stdout.split())
     assert not (tmp_path / "night.ipynb").exists()
     assert "0 of 1 went well" in (tmp_path / HOME_PAGE).read_text(encoding="utf-8")
 
@@ -112,6 +112,6 @@ def test_who_has_missed_nothing_is_told_so_and_no_region_starts(
 
     monkeypatch.setenv("AURORA_LAB_HOME", str(tmp_path))
     assert "There's no shift to remember" in refused()
-    keep(Home(tmp_path), Night(7, 45, "2027-01-02", 1, [WELL]))
+    save_shift(Home(tmp_path), ShiftRecord(7, 45, "2027-01-02", 1, [WELL]))
     assert "You missed nothing" in refused()
     assert "Choose one" in refused("--last")

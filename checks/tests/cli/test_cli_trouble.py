@@ -18,7 +18,8 @@ from aurora_lab.cli.failure import sentence_for
 from aurora_lab.cli.learning.opening import choose_lesson
 from aurora_lab.cli.region import doctor, logs
 from aurora_lab.cli.region.doctor import Level
-from aurora_lab.course.progress import LessonRecord, Progress
+from aurora_lab.course.lesson_record import LessonRecord
+from aurora_lab.course.progress import ProgressLog
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from support.server_place import fill, small_disk
 from support.stand_in_region import Run
@@ -174,23 +175,23 @@ def test_reset_of_a_lesson_says_where_the_work_is(run: Run, workspace: Path) -> 
 
 
 def test_reset_of_a_lesson_begins_it_anew_and_keeps_what_was_noted(run: Run, home: Home) -> None:
-    LessonRecord(home, "05").predict("05.1", "a")
+    LessonRecord(home, "05").record_prediction("05.1", "a")
     for exercise in ("05.1", "07.1"):
-        Progress(home).passed(exercise)
+        ProgressLog(home).record_pass(exercise)
     result = run("reset", "05")
-    assert LessonRecord(home, "05").all() == {}
+    assert LessonRecord(home, "05").entries() == {}
     (kept,) = (home.folder / "course").glob("lesson-05.*.json")
     assert "prediction" in kept.read_text()
     assert str(kept) in result.stdout
-    assert list(Progress(home).done()) == ["07.1"]
+    assert list(ProgressLog(home).solved_exercises()) == ["07.1"]
 
 
 def test_reset_of_the_region_keeps_what_was_solved(run: Run, home: Home) -> None:
-    Progress(home).passed("05.1")
+    ProgressLog(home).record_pass("05.1")
     home.log.write_text("a region was here")
     run("reset", "--yes")
     assert not home.log.exists()
-    assert list(Progress(home).done()) == ["05.1"]
+    assert list(ProgressLog(home).solved_exercises()) == ["05.1"]
     assert "nothing to reset" in run("reset", "--yes").stdout
 
 
@@ -207,7 +208,7 @@ def test_the_first_lesson_that_is_not_done_is_chosen(course: Path, home: Home) -
     notebook["cells"].append({"cell_type": "code", "metadata": mark, "source": ""})
     path.write_text(json.dumps(notebook))
     before = choose_lesson(course, None)
-    Progress(home).passed("05.1")
+    ProgressLog(home).record_pass("05.1")
     after, named = choose_lesson(course, None), choose_lesson(course, "5")
     assert [item and item.number for item in (before, after, named)] == ["05", "07", "05"]
 

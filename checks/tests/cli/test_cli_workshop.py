@@ -18,7 +18,8 @@ import pytest
 import yaml
 from traitlets.config.loader import PyFileConfigLoader
 
-from aurora_lab.course.progress import LessonRecord, Progress
+from aurora_lab.course.lesson_record import LessonRecord
+from aurora_lab.course.progress import ProgressLog
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home
 from support.hub_session import Hub, Learner, running_hub, sign_in
@@ -101,7 +102,7 @@ def test_ten_learners_who_begin_at_once_all_get_in_and_the_teacher_sees_them(hub
             assert '"ready": true' in told.strip().splitlines()[-1]
 
     record = LessonRecord(hub.home("learner3"), "05")
-    record.failed("05.1", "no-database")
+    record.record_failure("05.1", "no-database")
     teacher = sign_in(hub.url, "teacher", (hub.folder / "teacher-password").read_text())
     seen = json.loads(teacher.page("services/class/now"))
     assert [row["name"] for row in seen["learners"]] == names
@@ -156,9 +157,9 @@ def test_an_instructor_sees_where_a_class_is(run: Run, tmp_path: Path) -> None:
     assert "There is no learner's region" in run("progress", "--class", str(tmp_path)).stderr
     for name in ("ana", "ben"):
         (tmp_path / name / "region").mkdir(parents=True)
-    progress = Progress(Home(tmp_path / "ana" / "region"))
+    progress = ProgressLog(Home(tmp_path / "ana" / "region"))
     for exercise in ("05.2", "01.1"):
-        progress.passed(exercise)
+        progress.record_pass(exercise)
     seen = [line.split() for line in run("progress", "--class", str(tmp_path)).stdout.splitlines()]
     assert seen[1][:3] == ["ana", "2", "01.1"]
     assert seen[2] == ["ben", "0"]

@@ -186,7 +186,7 @@ def test_a_worker_that_is_woken_in_a_transaction_finds_what_that_writes(region: 
     with region.store.transaction():
         region.store.put("DBCluster", "bakery", new)
         region.wake_cluster("bakery")
-        assert region.controllers.find("cluster-NEW") is None
+        assert region.workers.find("cluster-NEW") is None
     region.settled("bakery")
 
 

@@ -23,7 +23,7 @@ def page() -> Iterator[Page]:
 @pytest.fixture
 def sealed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     """Nothing leaves this machine, nor is it tried; and the user's own record of AWS accounts is not touched."""
-    monkeypatch.setattr("aurora_lab.course.real_aws.ledger.folder", lambda: tmp_path / "ledger")
+    monkeypatch.setattr("aurora_lab.course.real_aws.ledger.ledger_dir", lambda: tmp_path / "ledger")
     with no_way_out() as tried:
         yield
     assert tried == []

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Page, Route, expect, sync_playwright
 
-from aurora_lab.course.classroom import as_json, for_the_room, look
+from aurora_lab.course.classroom import projector_view_json, read_class_status, teacher_view_json
 from aurora_lab.course.places import find_places, read_catalog
-from aurora_lab.course.shift.record import Night, keep
+from aurora_lab.course.shift.record import ShiftRecord, save_shift
 from aurora_lab.emulator.controlplane.home import Home
 from support.browser_session import ARGUMENTS, chromium
 from support.hub_session import WORKSHOP
@@ -36,20 +36,20 @@ def opened(page: Page, file: str, answer: str) -> None:
 @pytest.mark.ci("the class's pages in a browser", unless="docker/workshop/")
 def test_income_is_drawn_by_the_minute_and_names_stay_text(tmp_path: Path) -> None:
     path = chromium()
-    keep(Home(tmp_path / NAME / "region"), Night(7, 45, "2027-01-02", 5, [], 150, 300, INCOME))
+    save_shift(Home(tmp_path / NAME / "region"), ShiftRecord(7, 45, "2027-01-02", 5, [], 150, 300, INCOME))
     (tmp_path / "bo" / "region").mkdir(parents=True)
     entry = read_catalog(find_places().lessons)[0]
-    learners = look(tmp_path, entry.number)
+    learners = read_class_status(tmp_path, entry.number)
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=path, args=ARGUMENTS)
         page = browser.new_page()
-        opened(page, "class_page.html", as_json(learners, entry))
+        opened(page, "class_page.html", teacher_view_json(learners, entry))
         row = page.locator("tr", has_text=NAME)
         expect(row.locator("svg path")).to_have_attribute("d", BARS)
         expect(row).to_contain_text("$150 · 0 of 5 fixed")
         expect(page.locator("svg")).to_have_count(1)
         expect(page).not_to_have_title("run")
         room = browser.new_page()
-        opened(room, "room_page.html", for_the_room(learners, entry))
+        opened(room, "room_page.html", projector_view_json(learners, entry))
         expect(room.locator("#night path")).to_have_attribute("d", BARS)
         browser.close()

@@ -11,15 +11,15 @@ import pytest
 from aurora_lab.course import notebooks
 from aurora_lab.course.notebooks import Notebook, NotebookError
 from aurora_lab.course.own_words import (
-    MARK,
-    key_of_course,
-    lessons_with,
-    name_of,
-    own_night,
-    own_words,
-    write_own,
+    VARIANT_METADATA_KEY,
+    build_word_substitution,
+    derive_shift_seed,
+    lessons_with_variants,
+    read_course_key,
+    variant_name,
+    write_lesson_variant,
 )
-from aurora_lab.course.places import Places, find_places
+from aurora_lab.course.places import CoursePaths, find_places
 from aurora_lab.grader.grade import Result
 from aurora_lab.grader.submissions.class_words import ClassWords
 from aurora_lab.grader.submissions.people import Person, Roster
@@ -43,30 +43,32 @@ def class_of(count: int) -> ClassWords:
 
 def course_of(folder: Path, lesson: str, key: str) -> Notebook:
     """A lesson as somebody was handed it out."""
-    write_own(PLACES, lesson, key, Places(folder), "Learner")
-    return notebooks.read(Places(folder).lesson(lesson))
+    write_lesson_variant(PLACES, lesson, key, CoursePaths(folder), "Learner")
+    return notebooks.read(CoursePaths(folder).notebook_path(lesson))
 
 
 def in_the_old_way(folder: Path, row: int, *, marked: bool = True) -> Notebook:
     """Lesson 05 as a class had it before its learners had numbers."""
     notebook = course_of(folder, "05", roster(40).key_of(row, SEED))
-    notebook.metadata[MARK] = True
+    notebook.metadata[VARIANT_METADATA_KEY] = True
     if not marked:
-        del notebook.metadata[MARK]
+        del notebook.metadata[VARIANT_METADATA_KEY]
     return notebook
 
 
-@pytest.mark.parametrize("lesson", lessons_with(PLACES.checks))
+@pytest.mark.parametrize("lesson", lessons_with_variants(PLACES.checks))
 def test_no_two_learners_have_the_same_words(lesson: str) -> None:
-    text = " ".join(cell.source for cell in notebooks.read(PLACES.lesson(lesson)).cells)
+    text = " ".join(cell.source for cell in notebooks.read(PLACES.notebook_path(lesson)).cells)
     few, many = class_of(40), class_of(300)
-    assert len({own_words(PLACES.checks, lesson, key)(text) for key in many.keys.values()}) == 300
-    names = [name_of(PLACES.checks, lesson, int(key.partition("_")[2])) for key in few.keys.values()]
+    assert (
+        len({build_word_substitution(PLACES.checks, lesson, key)(text) for key in many.keys.values()}) == 300
+    )
+    names = [variant_name(PLACES.checks, lesson, int(key.partition("_")[2])) for key in few.keys.values()]
     assert len(set(names)) == 40
     for one, other in combinations(few.keys.values(), 2):
-        assert own_words(PLACES.checks, lesson, one)("library ferry toll bike") != own_words(
-            PLACES.checks, lesson, other
-        )("library ferry toll bike")
+        assert build_word_substitution(PLACES.checks, lesson, one)(
+            "library ferry toll bike"
+        ) != build_word_substitution(PLACES.checks, lesson, other)("library ferry toll bike")
 
 
 def test_whoever_joins_later_changes_hardly_anybody() -> None:
@@ -83,11 +85,11 @@ def test_a_copy_is_called_a_copy(tmp_path: Path) -> None:
         words.key_for(learner(4), "05", notebook)
     # Whoever joined since then changes nothing: the notebook says which words it has.
     assert class_of(60).key_for(learner(3), "05", notebook) == words.keys[3]
-    del notebook.metadata[MARK]
+    del notebook.metadata[VARIANT_METADATA_KEY]
     assert words.key_for(learner(3), "05", notebook) == words.keys[3]
     with pytest.raises(NotebookError, match="the names of Learner 3's course"):
         words.key_for(learner(4), "05", notebook)
-    notebook.metadata[MARK] = words.keys[3][:-1] + "99"
+    notebook.metadata[VARIANT_METADATA_KEY] = words.keys[3][:-1] + "99"
     with pytest.raises(NotebookError, match="aren't from this class"):
         words.key_for(learner(3), "05", notebook)
 
@@ -102,32 +104,32 @@ def test_a_course_from_before_there_were_numbers_keeps_its_words(tmp_path: Path,
     other = next(
         row
         for row in range(40)
-        if own_words(PLACES.checks, "05", roster(40).key_of(row, SEED))("library") not in text
+        if build_word_substitution(PLACES.checks, "05", roster(40).key_of(row, SEED))("library") not in text
     )
     with pytest.raises(NotebookError, match=r"the names of .*Learner 39.*'s course"):
         words.key_for(learner(other), "05", notebook)
 
 
 def test_the_original_course_is_nobodys_and_pasted_answers_are_ones_own() -> None:
-    words, notebook = class_of(40), notebooks.read(PLACES.lesson("05"))
+    words, notebook = class_of(40), notebooks.read(PLACES.notebook_path("05"))
     with pytest.raises(NotebookError, match=r"the names of the original course\. Each learner has"):
         words.key_for(learner(3), "05", notebook)
-    notebook.cells = [cell for cell in notebook.cells if notebooks.mark(cell).get("role") == "answer"]
+    notebook.cells = [cell for cell in notebook.cells if notebooks.cell_mark(cell).get("role") == "answer"]
     assert words.key_for(learner(3), "05", notebook) == words.keys[3]
 
 
 def test_a_stranger_is_refused_only_where_words_differ(tmp_path: Path) -> None:
     words = class_of(40)
-    assert words.key_for(STRANGER, "00", notebooks.read(PLACES.lesson("00"))) == ""
+    assert words.key_for(STRANGER, "00", notebooks.read(PLACES.notebook_path("00"))) == ""
     with pytest.raises(NotebookError, match="roster doesn't name this learner"):
-        words.key_for(STRANGER, "05", notebooks.read(PLACES.lesson("05")))
+        words.key_for(STRANGER, "05", notebooks.read(PLACES.notebook_path("05")))
     notebook = course_of(tmp_path, "05", words.keys[3])
     assert words.key_for(STRANGER, "05", notebook) == words.keys[3]
 
 
 def test_an_answer_that_was_copied_says_from_whom() -> None:
     words = class_of(40)
-    name, own = (own_words(PLACES.checks, "05", words.keys[row])("library") for row in (3, 4))
+    name, own = (build_word_substitution(PLACES.checks, "05", words.keys[row])("library") for row in (3, 4))
     answer = f'rds.create_db_cluster(DBClusterIdentifier="{name}")'
 
     def told(row: int, answer: str, *, passed: bool = False) -> str:
@@ -144,18 +146,18 @@ def test_an_answer_that_was_copied_says_from_whom() -> None:
 def test_only_ones_own_night_counts(tmp_path: Path) -> None:
     words = class_of(40)
     course_of(tmp_path, "05", words.keys[3])
-    key = key_of_course(Places(tmp_path).lessons)
+    key = read_course_key(CoursePaths(tmp_path).lessons)
     assert key == words.keys[3]
-    assert key_of_course(PLACES.lessons) == ""
-    night = notebooks.new()
-    night.metadata[MARK] = key
-    words.look_at_night(learner(3), own_night(key), night)
+    assert read_course_key(PLACES.lessons) == ""
+    night = notebooks.new_notebook()
+    night.metadata[VARIANT_METADATA_KEY] = key
+    words.look_at_night(learner(3), derive_shift_seed(key), night)
     for person, seed in (
-        (learner(4), own_night(key)),
-        (learner(3), own_night(key) + 1),
-        (STRANGER, own_night(key)),
+        (learner(4), derive_shift_seed(key)),
+        (learner(3), derive_shift_seed(key) + 1),
+        (STRANGER, derive_shift_seed(key)),
     ):
         with pytest.raises(NotebookError, match="another learner's night"):
             words.look_at_night(person, seed, night)
     with pytest.raises(NotebookError, match="another learner's night"):
-        words.look_at_night(learner(3), own_night(key), notebooks.new())
+        words.look_at_night(learner(3), derive_shift_seed(key), notebooks.new_notebook())

@@ -9,11 +9,11 @@ import pytest
 from IPython.core.inputtransformer2 import TransformerManager
 
 from aurora_lab.course import checkpoint, notebooks
-from aurora_lab.course.alone import alone
 from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.kernel_runner import KernelRunner
+from aurora_lab.course.lesson_source import strip_solution_markers
 from aurora_lab.course.places import CourseError, find_places, read_catalog
-from aurora_lab.course.plaintext import Runner
-from aurora_lab.course.source import only_solution
+from aurora_lab.course.standalone_exercise import build_standalone_exercise
 from support import further
 from support.lesson_sources import skip_without_mysql
 from support.local_region import LocalRegion, local_region
@@ -23,7 +23,7 @@ EXERCISES = [exercise for lesson in read_catalog(PLACES.lessons) for exercise in
 QUICK = ("00.3", "17.1")
 """Solved in an ordinary run, too; the others by CI, a share of the lessons in each run."""
 
-pytestmark = further.slow("aurora_lab/course/alone.py", "aurora_lab/course/checkpoint.py")
+pytestmark = further.slow("aurora_lab/course/standalone_exercise.py", "aurora_lab/course/checkpoint.py")
 
 
 def python(source: str) -> str:
@@ -32,9 +32,9 @@ def python(source: str) -> str:
 
 def solved(exercise: str) -> dict[str, str]:
     """The solved lesson's cells by id."""
-    path = PLACES.source(exercise.partition(".")[0]).with_suffix(".ipynb")
-    cells = [cell for cell in notebooks.read(path).cells if notebooks.mark(cell)]
-    return {notebooks.mark(cell)["id"]: only_solution(cell.source) for cell in cells}
+    path = PLACES.source_path(exercise.partition(".")[0]).with_suffix(".ipynb")
+    cells = [cell for cell in notebooks.read(path).cells if notebooks.cell_mark(cell)]
+    return {notebooks.cell_mark(cell)["id"]: strip_solution_markers(cell.source) for cell in cells}
 
 
 @pytest.fixture
@@ -53,19 +53,25 @@ def region() -> Iterator[LocalRegion]:
 )
 def test_it_can_be_solved(exercise: str, region: LocalRegion) -> None:
     skip_without_mysql(exercise.partition(".")[0])
-    found, answers, said = alone(PLACES, exercise, python), solved(exercise), list[str]()
+    found, answers, said = build_standalone_exercise(PLACES, exercise, python), solved(exercise), list[str]()
     surroundings = {**os.environ, **region.environment()}
     surroundings["PATH"] = f"{region.home.programs_folder}{os.pathsep}{surroundings['PATH']}"  # for `mysql`
-    lesson = load_lesson(PLACES.check_file(exercise.partition(".")[0]))
-    checkpoint.begin(lesson, Runner(region.home.folder, surroundings, lesson.id, said.append))
-    runner = Runner(region.home.folder, surroundings, lesson.id, said.append)
+    lesson = load_lesson(PLACES.checks_path(exercise.partition(".")[0]))
+    checkpoint.run_lesson_setup(
+        lesson, KernelRunner(region.home.folder, surroundings, lesson.id, said.append)
+    )
+    runner = KernelRunner(region.home.folder, surroundings, lesson.id, said.append)
     try:
-        for code in found.before:
+        for code in found.setup:
             runner.run(code)
         for cell in found.notebook.cells:
-            if cell.cell_type == "code" and notebooks.mark(cell).get("role") in ("given", "answer", "check"):
+            if cell.cell_type == "code" and notebooks.cell_mark(cell).get("role") in (
+                "given",
+                "answer",
+                "check",
+            ):
                 said.append(f"\n--- {cell.source[:70]}\n")
-                runner.run(answers[notebooks.mark(cell)["id"]])
+                runner.run(answers[notebooks.cell_mark(cell)["id"]])
     finally:
         runner.close()
     verdict = "".join(said).rpartition("lab.check")[2]
@@ -73,7 +79,7 @@ def test_it_can_be_solved(exercise: str, region: LocalRegion) -> None:
 
 
 def test_experiments_are_left_out() -> None:
-    before = "\n".join(alone(PLACES, "08.6", python).before)
+    before = "\n".join(build_standalone_exercise(PLACES, "08.6", python).setup)
     assert "toll.create()" in before
     assert "def watch(" in before, "learners know it by now"
     for idle in ("lab.map(", "hung =", "before =", "lab.predict("):
@@ -81,11 +87,11 @@ def test_experiments_are_left_out() -> None:
 
 
 def test_an_exercise_may_say_what_it_leaves() -> None:
-    before = "\n".join(alone(PLACES, "01.4", python).before)
+    before = "\n".join(build_standalone_exercise(PLACES, "01.4", python).setup)
     assert "insert into orders select generate_series(1, 200)" in before
     assert "wait = take_orders(" not in before
 
 
 def test_an_unknown_exercise_is_named() -> None:
     with pytest.raises(CourseError, match=r"There is no exercise 08\.99\."):
-        alone(PLACES, "08.99", python)
+        build_standalone_exercise(PLACES, "08.99", python)

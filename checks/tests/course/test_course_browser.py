@@ -22,6 +22,27 @@ aws rds create-db-cluster --db-cluster-identifier library --engine aurora-postgr
   --master-username "$PGUSER" --master-user-password "$PGPASSWORD" --database-name library > /dev/null
 aws rds wait db-cluster-available --db-cluster-identifier library"""
 
+PRICES = """from aurora_lab.course.cards import Card, Status
+Card(Status.FAIL, "Prices", (("Seen", "It is $0.225 instead of $0.10 a GB."),))"""
+
+QUICK_MS = 300
+TRIES = 8
+MARK = '  # lab.predict("05.1"'
+"""By this its cell is found, also after another line was written into it."""
+WATCH = """(node) => {
+    window.cardAfter = null;
+    const output = node.querySelector(".jp-OutputArea");
+    const seen = () => {
+        if (output.innerText.includes("not yet") && window.pressed && !window.cardAfter) {
+            requestAnimationFrame(() => { window.cardAfter = performance.now() - window.pressed; });
+        }
+    };
+    new MutationObserver(seen).observe(output, {childList: true, subtree: true, characterData: true});
+    window.addEventListener("keydown", event => {
+        if (event.ctrlKey && event.key === "Enter") { window.pressed = performance.now(); }
+    }, true);
+}"""
+
 
 @pytest.mark.ci("lessons in a browser")
 @pytest.mark.user
@@ -59,34 +80,11 @@ def test_lines_of_prose_stay_short_in_a_wide_window(page: Page) -> None:
     assert table.evaluate("node => node.clientWidth") > 2 * width
 
 
-PRICES = """from aurora_lab.course.cards import Card, Mood
-Card(Mood.FAIL, "Prices", (("Seen", "It is $0.225 instead of $0.10 a GB."),))"""
-
-
 @pytest.mark.ci("lessons in a browser")
 def test_prices_on_a_card_are_shown_as_they_are(page: Page) -> None:
     prediction = cell(page, 'lab.predict("05.1"')
     run(page, prediction, PRICES)
     says(cell(page, "from aurora_lab.course.cards"), "It is $0.225 instead of $0.10 a GB.")
-
-
-QUICK_MS = 300
-TRIES = 8
-MARK = '  # lab.predict("05.1"'
-"""By this its cell is found, also after another line was written into it."""
-WATCH = """(node) => {
-    window.cardAfter = null;
-    const output = node.querySelector(".jp-OutputArea");
-    const seen = () => {
-        if (output.innerText.includes("not yet") && window.pressed && !window.cardAfter) {
-            requestAnimationFrame(() => { window.cardAfter = performance.now() - window.pressed; });
-        }
-    };
-    new MutationObserver(seen).observe(output, {childList: true, subtree: true, characterData: true});
-    window.addEventListener("keydown", event => {
-        if (event.ctrlKey && event.key === "Enter") { window.pressed = performance.now(); }
-    }, true);
-}"""
 
 
 def timed(page: Page, check: Locator) -> float:

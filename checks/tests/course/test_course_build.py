@@ -25,36 +25,36 @@ from aurora_lab.cli.authoring.handout import instructor_notes
 from aurora_lab.cli.authoring.lint import lint
 from aurora_lab.cli.main import main
 from aurora_lab.course import notebooks
-from aurora_lab.course.cards import Card, Mood
+from aurora_lab.course.cards import Card, Status
 from aurora_lab.course.exercises import Lesson, Prediction, Wrong, load_lesson
-from aurora_lab.course.places import VARIABLE, Places, find_places
-from aurora_lab.course.source import Cell, Source, read_source, solution
+from aurora_lab.course.lesson_source import LessonSource, SourceCell, find_solution, read_source
+from aurora_lab.course.places import COURSE_ENV_VAR, CoursePaths, find_places
 from support.lesson_sources import copied, source_of
 
-NUMBERS = find_places().numbers()
+NUMBERS = find_places().lesson_numbers()
 
 
 @pytest.fixture(scope="module")
-def places() -> Places:
+def places() -> CoursePaths:
     return find_places()
 
 
 @pytest.fixture(params=NUMBERS)
-def authored(request: pytest.FixtureRequest, places: Places) -> tuple[Source, Lesson]:
-    return source_of(request.param), load_lesson(places.check_file(request.param))
+def authored(request: pytest.FixtureRequest, places: CoursePaths) -> tuple[LessonSource, Lesson]:
+    return source_of(request.param), load_lesson(places.checks_path(request.param))
 
 
 @pytest.mark.parametrize("number", NUMBERS)
-def test_the_built_notebooks_are_what_their_source_gives(places: Places, number: str) -> None:
+def test_the_built_notebooks_are_what_their_source_gives(places: CoursePaths, number: str) -> None:
     assert build(places, number, check=True) == []
 
 
-def test_drift_is_found(places: Places, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_drift_is_found(places: CoursePaths, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     spoiled = copied(places, tmp_path)
-    lesson, solved = spoiled.lesson("05"), spoiled.source("05").with_suffix(".ipynb")
+    lesson, solved = spoiled.notebook_path("05"), spoiled.source_path("05").with_suffix(".ipynb")
     lesson.write_text(lesson.read_text().replace("cluster", "clutter"))
     solved.write_text(solved.read_text().replace("cluster", "clutter"))
-    monkeypatch.setenv(VARIABLE, str(tmp_path))
+    monkeypatch.setenv(COURSE_ENV_VAR, str(tmp_path))
     result = click.testing.CliRunner().invoke(main, ["build", "5", "--check"])
     assert result.exit_code == 1
     assert result.stderr.count("is not what 05_hands_on_psql.py gives") == 2
@@ -65,15 +65,17 @@ def test_drift_is_found(places: Places, tmp_path: Path, monkeypatch: pytest.Monk
     [(["42"], "no source of lesson 42. There are: 00, "), (["x"], "no source of lesson x")],
 )
 def test_a_lesson_that_is_not_there_is_named(
-    places: Places, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, arguments: list[str], why: str
+    places: CoursePaths, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, arguments: list[str], why: str
 ) -> None:
-    monkeypatch.setenv(VARIABLE, str(copied(places, tmp_path).root))
+    monkeypatch.setenv(COURSE_ENV_VAR, str(copied(places, tmp_path).root))
     result = click.testing.CliRunner().invoke(main, ["build", *arguments])
     assert result.exit_code == 1
     assert why in result.stderr
 
 
-def test_a_lesson_holds_no_solution_and_no_output_but_the_references(authored: tuple[Source, Lesson]) -> None:
+def test_a_lesson_holds_no_solution_and_no_output_but_the_references(
+    authored: tuple[LessonSource, Lesson],
+) -> None:
     source, lesson = authored
     built = build_lesson(source, lesson)
     text = notebooks.dumps(built)
@@ -83,18 +85,18 @@ def test_a_lesson_holds_no_solution_and_no_output_but_the_references(authored: t
             assert json.dumps(line)[1:-1] not in text
     for cell in built.cells:
         if cell.cell_type == "code":
-            assert len(cell.outputs) == (notebooks.mark(cell)["role"] == "check")
+            assert len(cell.outputs) == (notebooks.cell_mark(cell)["role"] == "check")
 
 
-def test_a_reference_is_what_the_check_says_when_it_is_solved(places: Places) -> None:
+def test_a_reference_is_what_the_check_says_when_it_is_solved(places: CoursePaths) -> None:
     for number in NUMBERS:
         lesson, solved = (
             {
                 cell.id: cell
                 for cell in notebooks.read(path).cells
-                if notebooks.mark(cell).get("role") == "check"
+                if notebooks.cell_mark(cell).get("role") == "check"
             }
-            for path in (places.lesson(number), places.source(number).with_suffix(".ipynb"))
+            for path in (places.notebook_path(number), places.source_path(number).with_suffix(".ipynb"))
         )
         assert lesson.keys() == solved.keys()
         for name, cell in lesson.items():
@@ -102,16 +104,16 @@ def test_a_reference_is_what_the_check_says_when_it_is_solved(places: Places) ->
             assert f"`{first}`" in " ".join(cell.outputs[0].data["text/plain"].split())
 
 
-def test_an_exercise_that_its_solution_does_not_solve_is_named(places: Places) -> None:
-    solved = notebooks.read(places.source("00").with_suffix(".ipynb"))
+def test_an_exercise_that_its_solution_does_not_solve_is_named(places: CoursePaths) -> None:
+    solved = notebooks.read(places.source_path("00").with_suffix(".ipynb"))
     assert unsolved(solved) == []
-    check = next(cell for cell in solved.cells if notebooks.mark(cell).get("role") == "check")
-    check.outputs = [notebooks.shown(Card(Mood.FAIL, "00.1 Give an answer: not yet").bundle())]
+    check = next(cell for cell in solved.cells if notebooks.cell_mark(cell).get("role") == "check")
+    check.outputs = [notebooks.new_output(Card(Status.FAIL, "00.1 Give an answer: not yet").mime_bundle())]
     (fault,) = unsolved(solved)
     assert fault == "The solution doesn't solve 00.1:\n✗ 00.1 Give an answer: not yet"
 
 
-def _solution_lines(cell: Cell) -> list[str]:
+def _solution_lines(cell: SourceCell) -> list[str]:
     lines = [line.strip() for line in cell.source.splitlines()]
     if "### BEGIN SOLUTION" not in lines:
         return []
@@ -122,12 +124,12 @@ def _solution_lines(cell: Cell) -> list[str]:
     return [line for line in lines[begin + 1 : end] if len(line) > 30 and line not in given]
 
 
-def test_two_builds_give_the_same_text(authored: tuple[Source, Lesson]) -> None:
+def test_two_builds_give_the_same_text(authored: tuple[LessonSource, Lesson]) -> None:
     assert notebooks.dumps(build_lesson(*authored)) == notebooks.dumps(build_lesson(*authored))
 
 
 @pytest.mark.ci("nbgrader's own view of the lessons", unless=("aurora_lab/course/", "solutions/"))
-def test_both_notebooks_are_valid_for_nbgrader(authored: tuple[Source, Lesson]) -> None:
+def test_both_notebooks_are_valid_for_nbgrader(authored: tuple[LessonSource, Lesson]) -> None:
     from nbgrader.nbgraderformat import reads as nbgrader_reads
 
     for made in (build_lesson(*authored), build_solution(*authored)):
@@ -138,14 +140,14 @@ def test_both_notebooks_are_valid_for_nbgrader(authored: tuple[Source, Lesson]) 
         assert all(mark["points"] > 0 for mark in graded)
 
 
-def test_every_lesson_has_what_it_must(authored: tuple[Source, Lesson]) -> None:
+def test_every_lesson_has_what_it_must(authored: tuple[LessonSource, Lesson]) -> None:
     assert lint(*authored) == []
 
 
-Spoil = Callable[[Source], Source]
+Spoil = Callable[[LessonSource], LessonSource]
 
 
-def _with(lesson: Source, kind: str, text: str) -> Source:
+def _with(lesson: LessonSource, kind: str, text: str) -> LessonSource:
     """The lesson with another text in its first cell of this kind."""
     cells = list(lesson.cells)
     number = next(number for number, cell in enumerate(cells) if cell.kind == kind)
@@ -154,13 +156,13 @@ def _with(lesson: Source, kind: str, text: str) -> Source:
 
 
 def _without(role: str, exercise: str = "05.1") -> Spoil:
-    def spoil(source: Source) -> Source:
+    def spoil(source: LessonSource) -> LessonSource:
         return _keep(source, lambda cell: (cell.role, cell.exercise) != (role, exercise))
 
     return spoil
 
 
-def _keep(source: Source, wanted: Callable[[Cell], bool]) -> Source:
+def _keep(source: LessonSource, wanted: Callable[[SourceCell], bool]) -> LessonSource:
     return dataclasses.replace(source, cells=tuple(cell for cell in source.cells if wanted(cell)))
 
 
@@ -170,10 +172,12 @@ def _prose(text: str) -> Spoil:
 
 
 def _front(**changed: Any) -> Spoil:
-    return lambda source: dataclasses.replace(source, front=dataclasses.replace(source.front, **changed))
+    return lambda source: dataclasses.replace(
+        source, front_matter=dataclasses.replace(source.front_matter, **changed)
+    )
 
 
-def _stranger(source: Source) -> Source:
+def _stranger(source: LessonSource) -> LessonSource:
     cell = next(cell for cell in source.cells if cell.role == "check")
     return dataclasses.replace(source, cells=(dataclasses.replace(cell, exercise="05.99"), *source.cells))
 
@@ -181,7 +185,7 @@ def _stranger(source: Source) -> Source:
 def _on_aws(text: str) -> Spoil:
     """The lesson with this in place of the first cell that makes something on AWS."""
 
-    def spoil(source: Source) -> Source:
+    def spoil(source: LessonSource) -> LessonSource:
         number = next(i for i, cell in enumerate(source.cells) if cell.source.startswith("%%real_aws 05"))
         cell = dataclasses.replace(source.cells[number], source=text)
         return dataclasses.replace(source, cells=(*source.cells[:number], cell, *source.cells[number + 1 :]))
@@ -189,7 +193,7 @@ def _on_aws(text: str) -> Spoil:
     return spoil
 
 
-def _uncited(source: Source) -> Source:
+def _uncited(source: LessonSource) -> LessonSource:
     cells = [
         dataclasses.replace(cell, source=re.sub(r"\[[\d.]+\]", "", cell.source)) for cell in source.cells
     ]
@@ -225,18 +229,18 @@ def _uncited(source: Source) -> Source:
         (_front(when_late=""), "what to leave out when late"),
     ],
 )
-def test_a_lesson_that_lacks_something_is_named(places: Places, spoil: Spoil, why: str) -> None:
-    source, lesson = source_of("05"), load_lesson(places.check_file("05"))
+def test_a_lesson_that_lacks_something_is_named(places: CoursePaths, spoil: Spoil, why: str) -> None:
+    source, lesson = source_of("05"), load_lesson(places.checks_path("05"))
     assert any(why in fault for fault in lint(spoil(source), lesson))
 
 
-def test_notes_for_instructors_are_not_for_learners(places: Places, tmp_path: Path) -> None:
-    text = places.source("05").read_text()
+def test_notes_for_instructors_are_not_for_learners(places: CoursePaths, tmp_path: Path) -> None:
+    text = places.source_path("05").read_text()
     note = '# %% [markdown] tags=["instructor"]\n# Say this loudly. ' + "word " * 130
     path = tmp_path / "05_noted.py"
     (tmp_path / "pictures").symlink_to(places.solutions / "pictures")
     path.write_text(text.replace("# %%\nimport os", f"{note}\n\n# %%\nimport os"))
-    source, lesson = read_source(path), load_lesson(places.check_file("05"))
+    source, lesson = read_source(path), load_lesson(places.checks_path("05"))
     assert lint(source, lesson) == []
     assert "Say this loudly" not in notebooks.dumps(build_lesson(source, lesson))
     assert "Say this loudly" in notebooks.dumps(build_solution(source, lesson))
@@ -245,9 +249,9 @@ def test_notes_for_instructors_are_not_for_learners(places: Places, tmp_path: Pa
 
 @pytest.mark.parametrize("number", NUMBERS)
 def test_each_prediction_has_its_question_and_what_to_make_of_it_in_class(
-    places: Places, number: str
+    places: CoursePaths, number: str
 ) -> None:
-    source, lesson = source_of(number), load_lesson(places.check_file(number))
+    source, lesson = source_of(number), load_lesson(places.checks_path(number))
     notes = instructor_notes(source, lesson)
     predictions = {name: item.prediction for name, item in lesson.exercises.items() if item.prediction}
     for name, prediction in predictions.items():
@@ -259,18 +263,18 @@ def test_each_prediction_has_its_question_and_what_to_make_of_it_in_class(
 
 
 @pytest.mark.parametrize("number", NUMBERS)
-def test_the_notes_hold_every_exercise_with_its_answer_and_mistakes(places: Places, number: str) -> None:
-    source, lesson = source_of(number), load_lesson(places.check_file(number))
+def test_the_notes_hold_every_exercise_with_its_answer_and_mistakes(places: CoursePaths, number: str) -> None:
+    source, lesson = source_of(number), load_lesson(places.checks_path(number))
     notes = click.testing.CliRunner().invoke(main, ["notes", number]).stdout
     for item in lesson.exercises.values():
         assert f"## {item.id} {item.title}" in notes
-        assert solution(source, item.id) in notes
+        assert find_solution(source, item.id) in notes
         assert all(wrong.explanation in notes for wrong in item.wrong.values())
-    assert source.front.when_late in notes
+    assert source.front_matter.when_late in notes
 
 
-def _whole_solution(source: Source) -> str:
-    return f"Nearly all of it:\n{solution(source, '05.2')}"
+def _whole_solution(source: LessonSource) -> str:
+    return f"Nearly all of it:\n{find_solution(source, '05.2')}"
 
 
 @pytest.mark.parametrize(
@@ -284,23 +288,25 @@ def _whole_solution(source: Source) -> str:
         ({"prediction": Prediction("abc", "d", "Why.")}, "the right prediction is none of its letters."),
     ],
 )
-def test_an_exercise_that_lacks_something_is_named(places: Places, changed: dict[str, Any], why: str) -> None:
-    source, lesson = source_of("05"), load_lesson(places.check_file("05"))
+def test_an_exercise_that_lacks_something_is_named(
+    places: CoursePaths, changed: dict[str, Any], why: str
+) -> None:
+    source, lesson = source_of("05"), load_lesson(places.checks_path("05"))
     if "hints" in changed:
         changed = {"hints": [hint(source) if callable(hint) else hint for hint in changed["hints"]]}
     poor = dataclasses.replace(lesson["05.2"], **changed)
     assert f"exercise 05.2: {why}" in lint(source, Lesson("05", {**lesson.exercises, "05.2": poor}))
 
 
-def test_a_lesson_with_few_exercises_is_named(places: Places) -> None:
-    source, lesson = source_of("05"), load_lesson(places.check_file("05"))
+def test_a_lesson_with_few_exercises_is_named(places: CoursePaths) -> None:
+    source, lesson = source_of("05"), load_lesson(places.checks_path("05"))
     few = Lesson("05", dict(list(lesson.exercises.items())[:5]))
     assert "05_hands_on_psql.py: 5 exercises, at least 6." in lint(source, few)
 
 
 def test_folders_of_a_machine_are_taken_out_of_outputs() -> None:
-    made = notebooks.new()
-    cell = notebooks.code("x", "x")
+    made = notebooks.new_notebook()
+    cell = notebooks.new_code_cell("x", "x")
     cell.outputs = [
         notebooks.from_dict({"output_type": "stream", "name": "stdout", "text": "in /tmp/a b/home/x"})
     ]
@@ -312,8 +318,8 @@ def test_folders_of_a_machine_are_taken_out_of_outputs() -> None:
 
 
 def test_outputs_are_not_drift() -> None:
-    made = notebooks.new()
-    made.cells = [notebooks.code("x", "x")]
+    made = notebooks.new_notebook()
+    made.cells = [notebooks.new_code_cell("x", "x")]
     bare = notebooks.dumps(copy.deepcopy(made))
     made.cells[0].outputs = [
         notebooks.from_dict({"output_type": "stream", "name": "stdout", "text": "12:00"})

@@ -10,8 +10,8 @@ from contextlib import closing
 import psutil
 import pytest
 
-from aurora_lab.course.checker import Checker, CheckerGoneError
-from aurora_lab.course.places import VARIABLE, CourseError
+from aurora_lab.course.checker import CheckerClient, CheckerUnavailableError
+from aurora_lab.course.places import COURSE_ENV_VAR, CourseError
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 
 pytestmark = pytest.mark.user
@@ -53,24 +53,24 @@ def home(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Home]:
     home = Home(tmp_path / "home")
     home.write_info(INFO)
     with pytest.MonkeyPatch.context() as patch:
-        patch.setenv(VARIABLE, str(tmp_path / "course"))
+        patch.setenv(COURSE_ENV_VAR, str(tmp_path / "course"))
         yield home
 
 
 @pytest.fixture(scope="module")
-def checker(home: Home) -> Iterator[Checker]:
-    checker = Checker(home)
+def checker(home: Home) -> Iterator[CheckerClient]:
+    checker = CheckerClient(home)
     yield checker
     checker.close()
 
 
-def test_a_check_answers_and_its_noise_does_not(checker: Checker) -> None:
+def test_a_check_answers_and_its_noise_does_not(checker: CheckerClient) -> None:
     verdict = checker.request(op="check", exercise="99.1", evidence={"x": 4})
     assert (verdict["passed"], verdict["name"], verdict["seen"]) == (False, "not-three", "x is 4")
     assert checker.request(op="check", exercise="99.1", evidence={"x": 3})["passed"] is True
 
 
-def test_about_tells_all_but_the_check(checker: Checker) -> None:
+def test_about_tells_all_but_the_check(checker: CheckerClient) -> None:
     about = checker.request(op="about", lesson="99")["exercises"]
     assert [item["id"] for item in about] == ["99.1", "99.2", "99.3"]
     assert about[0]["variables"] == ["x"]
@@ -78,7 +78,7 @@ def test_about_tells_all_but_the_check(checker: Checker) -> None:
     assert checker.request(op="hint", exercise="99.1", number=1) == {"hint": "a pointer", "count": 3}
 
 
-def test_what_there_is_not_is_said_in_a_sentence(checker: Checker) -> None:
+def test_what_there_is_not_is_said_in_a_sentence(checker: CheckerClient) -> None:
     with pytest.raises(CourseError, match=r"no exercise '99\.9'"):
         checker.request(op="check", exercise="99.9")
     with pytest.raises(CourseError, match="lesson 77 has no checks"):
@@ -89,26 +89,26 @@ def test_what_there_is_not_is_said_in_a_sentence(checker: Checker) -> None:
 
 
 def test_a_process_that_ended_is_started_again(home: Home) -> None:
-    with closing(Checker(home)) as checker:
-        with pytest.raises(CheckerGoneError, match="ended twice"):
+    with closing(CheckerClient(home)) as checker:
+        with pytest.raises(CheckerUnavailableError, match="ended twice"):
             checker.request(op="check", exercise="99.2")
         assert checker.request(op="check", exercise="99.1", evidence={"x": 3})["passed"] is True
 
 
 def test_a_check_that_hangs_is_given_up(home: Home) -> None:
-    checker = Checker(home, seconds=5.0)
+    checker = CheckerClient(home, seconds=5.0)
     try:
         checker.request(op="about", lesson="99")
-        checker.seconds = 0.2
-        with pytest.raises(CheckerGoneError, match="still hasn't answered"):
+        checker.timeout_seconds = 0.2
+        with pytest.raises(CheckerUnavailableError, match="still hasn't answered"):
             checker.request(op="check", exercise="99.3")
-        checker.seconds = 5.0
+        checker.timeout_seconds = 5.0
         assert checker.request(op="check", exercise="99.1", evidence={"x": 3})["passed"] is True
     finally:
         checker.close()
 
 
-def test_checks_that_changed_are_read_again(checker: Checker, home: Home) -> None:
+def test_checks_that_changed_are_read_again(checker: CheckerClient, home: Home) -> None:
     assert checker.request(op="check", exercise="99.1", evidence={"x": 5})["passed"] is False
     path = home.folder.parent / "course/checks/lesson_99.py"
     path.write_text(CHECKS.replace("!= 3", "!= 5"))
@@ -118,7 +118,7 @@ def test_checks_that_changed_are_read_again(checker: Checker, home: Home) -> Non
         path.write_text(CHECKS)
 
 
-def test_what_the_exercises_of_a_folder_share_is_read_again_too(checker: Checker, home: Home) -> None:
+def test_what_the_exercises_of_a_folder_share_is_read_again_too(checker: CheckerClient, home: Home) -> None:
     folder = home.folder.parent / "course/checks/lesson_97"
     folder.mkdir()
     one = CHECKS.replace("99.", "97.").replace("!= 3", "!= RIGHT")
@@ -137,12 +137,12 @@ def test_a_check_that_changed_within_a_second_is_the_new_one(
     for right in (3, 5):
         path.write_text(CHECKS.replace("99.", "98.").replace("!= 3", f"!= {right}"))
         os.utime(path, (1e9, 1e9))
-        with closing(Checker(home)) as checker:
+        with closing(CheckerClient(home)) as checker:
             assert checker.request(op="check", exercise="98.1", evidence={"x": right})["passed"] is True
     path.unlink()
 
 
-def test_without_a_region_the_verdict_says_so(checker: Checker, home: Home) -> None:
+def test_without_a_region_the_verdict_says_so(checker: CheckerClient, home: Home) -> None:
     home.info_file.unlink()
     try:
         verdict = checker.request(op="check", exercise="99.1", evidence={"x": 3})
@@ -154,14 +154,14 @@ def test_without_a_region_the_verdict_says_so(checker: Checker, home: Home) -> N
 
 def test_the_process_ends_with_its_input(home: Home) -> None:
     before = set(psutil.Process().children())
-    checker = Checker(home)
+    checker = CheckerClient(home)
     checker.request(op="about", lesson="99")
     (child,) = set(psutil.Process().children()) - before
     checker.close()
     assert not child.is_running()
 
 
-def test_a_warm_check_is_quick(checker: Checker) -> None:
+def test_a_warm_check_is_quick(checker: CheckerClient) -> None:
     checker.request(op="check", exercise="99.1", evidence={"x": 3})
     times = []
     for _ in range(20):

@@ -24,11 +24,11 @@ from aurora_lab.cli.authoring.build import (
 )
 from aurora_lab.course import notebooks
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.ipython_changes import read_captures
+from aurora_lab.course.ipython_setup import enable_system_assign
+from aurora_lab.course.lesson_source import read_source
 from aurora_lab.course.places import find_places
-from aurora_lab.course.source import read_source
+from aurora_lab.course.views.cluster_map import ClusterMap
 from aurora_lab.course.views.live_map import LiveMap
-from aurora_lab.course.views.picture import ClusterMap
 from support.lesson_sources import copied
 
 PLACES = find_places()
@@ -70,7 +70,7 @@ def parse(text: str) -> ast.AST:
 def test_every_cell_of_the_course_can_be_read_there(older: Shell) -> None:
     with pytest.raises(SyntaxError):
         parse(older.transform_cell("who = !whoami"))
-    read_captures(older)
+    enable_system_assign(older)
     captures = 0
     for path in (*PLACES.lessons.glob("*.ipynb"), *PLACES.solutions.glob("*.ipynb")):
         for cell in notebooks.read(path).cells:
@@ -83,13 +83,13 @@ def test_every_cell_of_the_course_can_be_read_there(older: Shell) -> None:
 def test_an_ipython_that_reads_captures_is_left_alone() -> None:
     shell = Shell()
     before = list(shell.input_transformer_manager.token_transformers)
-    read_captures(shell)
+    enable_system_assign(shell)
     assert shell.input_transformer_manager.token_transformers == before
 
 
 def test_the_first_cell_installs_there_and_does_nothing_elsewhere(monkeypatch: pytest.MonkeyPatch) -> None:
-    source = for_colab(read_source(PLACES.source("05")), ADDRESS)
-    cells = build_lesson(source, load_lesson(PLACES.check_file("05"))).cells
+    source = for_colab(read_source(PLACES.source_path("05")), ADDRESS)
+    cells = build_lesson(source, load_lesson(PLACES.checks_path("05"))).cells
     first = next(cell for cell in cells if cell.cell_type == "code")
     assert first.id == INSTALL_ID
     ran: list[tuple[str, str]] = []
@@ -106,7 +106,7 @@ def test_the_first_cell_installs_there_and_does_nothing_elsewhere(monkeypatch: p
     exec(program, {"get_ipython": Magics})
     ((magic, line),) = ran
     assert (magic, line.split()[-1]) == ("pip", f"git+{ADDRESS}")
-    name = PLACES.lesson("05").name
+    name = PLACES.notebook_path("05").name
     assert (
         f"(https://colab.research.google.com/github/example/learn-aurora/blob/main/lessons/{name})"
         in "".join(cell.source for cell in cells)
@@ -130,7 +130,7 @@ def test_the_address_stands_in_one_place(tmp_path: Path, urls: str, expected: st
 def test_a_new_address_needs_no_new_execution(tmp_path: Path) -> None:
     places = copied(PLACES, tmp_path)
     (tmp_path / "pyproject.toml").write_text(f'[project]\n[project.urls]\nRepository = "{ADDRESS}"\n')
-    solved = places.source("05").with_suffix(".ipynb")
+    solved = places.source_path("05").with_suffix(".ipynb")
 
     def outputs() -> list[Any]:
         return [cell.get("outputs") for cell in notebooks.read(solved).cells if cell.id != INSTALL_ID]

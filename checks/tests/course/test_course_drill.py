@@ -11,9 +11,9 @@ import pytest
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.region_view import SqlError
-from aurora_lab.course.scenarios.drill import DrilledCluster, drill_cell
+from aurora_lab.course.scenarios.drill import DrilledCluster, build_drill_magic
 
-EXERCISE = load_lesson(find_places().check_file("08"))["08.9"]
+EXERCISE = load_lesson(find_places().checks_path("08"))["08.9"]
 START = datetime(2026, 1, 1, tzinfo=UTC)
 FAILOVER = 2.0
 """Seconds from the first write until the failover is over."""
@@ -109,6 +109,6 @@ def test_a_program_that_ends_before_the_failover_stopped() -> None:
 def test_a_first_line_that_names_no_incident_is_answered(
     line: str, said: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    cell = drill_cell(lambda name: DrilledCluster(name, None, lambda: 0.5))
+    cell = build_drill_magic(lambda name: DrilledCluster(name, None, lambda: 0.5))
     cell(line, "print('hello')")
     assert said in capsys.readouterr().out

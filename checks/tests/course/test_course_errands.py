@@ -13,7 +13,7 @@ import pytest
 
 from aurora_lab.course import waiting
 from aurora_lab.course.lab import Lab
-from aurora_lab.course.scenarios import errands
+from aurora_lab.course.scenarios import helpers
 from aurora_lab.course.waiting import StillWaitingError
 from support import further
 from support.local_region import LocalRegion, eventually, local_region
@@ -125,7 +125,7 @@ def test_a_statement_is_at_the_server_before_the_next_line(
     connect = psycopg.connect
 
     def late(**how: Any) -> Any:
-        time.sleep(2 * errands.HEAD_START)  # as on a busy machine
+        time.sleep(2 * helpers.STATEMENT_HEAD_START_SECONDS)  # as on a busy machine
         return connect(**how)
 
     with connect(host=host, autocommit=True) as session:
@@ -168,8 +168,8 @@ def az_out(lab: Lab) -> Iterator[None]:
 
 def test_waiting_blames_no_az_while_none_is_out(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     stuck = {"DBInstanceStatus": "modifying", "AvailabilityZone": "us-west-2c"}
-    monkeypatch.setattr(errands, "_instance", lambda _rds, _name: stuck)
-    monkeypatch.setattr(errands, "CHANGE_SECONDS", 0.5)
+    monkeypatch.setattr(helpers, "_describe_instance", lambda _rds, _name: stuck)
+    monkeypatch.setattr(helpers, "CHANGE_SECONDS", 0.5)
     with pytest.raises(StillWaitingError) as raised:
         lab.wait_for("copy")
     assert str(raised.value) == "copy is still modifying. To wait longer, call `lab.wait_for` with its name."
@@ -180,9 +180,9 @@ def test_waiting_says_for_what_and_ends_in_a_sentence(
     lab: Lab, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     stuck = {"DBInstanceStatus": "modifying", "AvailabilityZone": "us-west-2c"}
-    monkeypatch.setattr(errands, "_instance", lambda _rds, _name: stuck)
-    monkeypatch.setattr(waiting, "SAID_AFTER", 0.1)
-    monkeypatch.setattr(errands, "CHANGE_SECONDS", 0.5)
+    monkeypatch.setattr(helpers, "_describe_instance", lambda _rds, _name: stuck)
+    monkeypatch.setattr(waiting, "REPORT_AFTER_SECONDS", 0.1)
+    monkeypatch.setattr(helpers, "CHANGE_SECONDS", 0.5)
     with pytest.raises(StillWaitingError, match="copy is still modifying") as raised:
         lab.wait_for("copy")
     assert 'lab.fault("az", "us-west-2c", "undo")' in str(raised.value)
@@ -196,10 +196,10 @@ def test_a_new_instance_that_is_late_is_told_what_may_hold_it_up(
     lab: Lab, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     stuck = {"DBInstanceStatus": "creating", "AvailabilityZone": "us-west-2b"}
-    monkeypatch.setattr(errands, "_instance", lambda _rds, _name: stuck)
-    monkeypatch.setattr(errands, "HELP_AFTER", 0.1)
-    monkeypatch.setattr(waiting, "SAID_AFTER", 0.0)
-    monkeypatch.setattr(errands, "CREATE_SECONDS", 0.5)
+    monkeypatch.setattr(helpers, "_describe_instance", lambda _rds, _name: stuck)
+    monkeypatch.setattr(helpers, "HINT_AFTER_SECONDS", 0.1)
+    monkeypatch.setattr(waiting, "REPORT_AFTER_SECONDS", 0.0)
+    monkeypatch.setattr(helpers, "CREATE_SECONDS", 0.5)
     with pytest.raises(StillWaitingError):
         lab.wait_for("new")
     assert capsys.readouterr().out.count('lab.fault("az", "us-west-2c", "undo")') == 1

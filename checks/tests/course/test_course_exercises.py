@@ -6,8 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.course import checker as verdict_module
-from aurora_lab.course.checker import CHECK_BROKE, REGION_GONE, judge
+from aurora_lab.course import verdicts as verdict_module
 from aurora_lab.course.exercises import (
     Exercise,
     Mistake,
@@ -20,6 +19,7 @@ from aurora_lab.course.exercises import (
 )
 from aurora_lab.course.places import CourseError
 from aurora_lab.course.region_view import RegionGoneError, SqlError
+from aurora_lab.course.verdicts import CHECK_CRASHED, REGION_GONE, run_check
 from support.own_clock import Clock
 
 CHECKS = """
@@ -46,7 +46,7 @@ def test_a_lesson_is_loaded_in_the_order_of_its_numbers(tmp_path: Path) -> None:
     (tmp_path / "helper.py").write_text("WORD = 'from beside'")
     lesson = load_lesson(tmp_path / "lesson_99.py")
     assert list(lesson.exercises) == ["99.2", "99.10"]
-    assert judge(lesson["99.10"], None, {}).seen == "from beside"
+    assert run_check(lesson["99.10"], None, {}).seen == "from beside"
     with pytest.raises(CourseError, match=r"no exercise '99\.3'.*99\.2, 99\.10"):
         lesson["99.3"]
 
@@ -64,8 +64,8 @@ def test_a_lesson_in_a_folder_has_a_file_for_each_exercise(tmp_path: Path) -> No
         (folder / "looks.py").write_text(f"SOME, BEGIN, CELL_SECONDS = {some!r}, 'x = 1', 120")
         lesson = load_lesson(folder)
         assert list(lesson.exercises) == ["99.1", "99.2", "99.10"]
-        assert judge(lesson["99.10"], None, {}).seen == f"all, {some}"
-        assert (lesson.begin, lesson.cell_seconds) == ("x = 1", 120)
+        assert run_check(lesson["99.10"], None, {}).seen == f"all, {some}"
+        assert (lesson.setup_cell, lesson.cell_seconds) == ("x = 1", 120)
 
 
 def test_two_folders_with_the_same_names_do_not_mix(tmp_path: Path) -> None:
@@ -74,7 +74,7 @@ def test_two_folders_with_the_same_names_do_not_mix(tmp_path: Path) -> None:
         (tmp_path / word / "lesson_99.py").write_text(CHECKS)
         (tmp_path / word / "helper.py").write_text(f"WORD = {word!r}")
     seen = [
-        judge(load_lesson(tmp_path / word / "lesson_99.py")["99.10"], None, {}).seen
+        run_check(load_lesson(tmp_path / word / "lesson_99.py")["99.10"], None, {}).seen
         for word in ("one", "two")
     ]
     assert seen == ["one", "two"]
@@ -97,19 +97,19 @@ def test_a_known_mistake_has_its_explanation_and_another_its_own() -> None:
     def other(_region: object, _evidence: object) -> Passed:
         raise Mistake("other", "seen", "expected", "its own words")
 
-    assert judge(made(known), None, {}).explanation == "This is why."
-    assert judge(made(other), None, {}).explanation == "its own words"
+    assert run_check(made(known), None, {}).explanation == "This is why."
+    assert run_check(made(other), None, {}).explanation == "its own words"
 
 
 def test_a_mistake_names_the_security_group_that_may_be_behind_it() -> None:
     class Region:
-        def closed(self) -> list[str]:
+        def security_group_problems(self) -> list[str]:
             return ["No inbound rule lets your programs in."]
 
     def known(_region: object, _evidence: object) -> Passed:
         raise Mistake("known", "seen", "expected")
 
-    found = judge(made(known), Region(), {}).explanation
+    found = run_check(made(known), Region(), {}).explanation
     assert found == "This is why. No inbound rule lets your programs in."
 
 
@@ -118,14 +118,14 @@ def test_a_mistake_names_the_security_group_that_may_be_behind_it() -> None:
     [
         (RegionGoneError("No region runs."), REGION_GONE),
         (SqlError("57P03", "starting up"), "database-refused"),
-        (KeyError("Status"), CHECK_BROKE),
+        (KeyError("Status"), CHECK_CRASHED),
     ],
 )
 def test_whatever_goes_wrong_is_a_verdict(error: Exception, name: str) -> None:
     def check(_region: object, _evidence: object) -> Passed:
         raise error
 
-    verdict = judge(made(check), None, {})
+    verdict = run_check(made(check), None, {})
     assert (verdict.passed, verdict.name) == (False, name)
     assert "Traceback" not in f"{verdict.seen}{verdict.explanation}"
 
@@ -133,7 +133,7 @@ def test_whatever_goes_wrong_is_a_verdict(error: Exception, name: str) -> None:
 @pytest.mark.parametrize(("changes", "looks"), [([["shop"], ["shop"], []], 3), ([[]], 1)])
 def test_a_change_that_is_under_way_is_waited_for(changes: list[list[str]], looks: int) -> None:
     class Region:
-        def changes(self) -> list[str]:
+        def resources_in_transition(self) -> list[str]:
             return changes.pop(0)
 
         def problems(self) -> list[str]:
@@ -145,7 +145,7 @@ def test_a_change_that_is_under_way_is_waited_for(changes: list[list[str]], look
         looked.append(1)
         raise Mistake("not-available", "It is failing over.", "It is available.")
 
-    assert judge(made(check), Region(), {}).name == "not-available"
+    assert run_check(made(check), Region(), {}).name == "not-available"
     assert (len(looked), changes) == (looks, [])
 
 
@@ -156,7 +156,7 @@ def test_a_busy_machine_does_not_decide_about_an_answer(monkeypatch: pytest.Monk
     class Region:
         gets_on = True
 
-        def changes(self) -> list[str]:
+        def resources_in_transition(self) -> list[str]:
             return [f"node-{clock.now // 15 if self.gets_on else 0}"]
 
         def problems(self) -> list[str]:
@@ -168,10 +168,10 @@ def test_a_busy_machine_does_not_decide_about_an_answer(monkeypatch: pytest.Monk
         return Passed("all")
 
     region = Region()
-    assert judge(made(check), region, {}).passed
+    assert run_check(made(check), region, {}).passed
     clock.now, region.gets_on = 0.0, False
-    assert not judge(made(check), region, {}).passed
-    assert clock.now == verdict_module.CHANGE_SECONDS
+    assert not run_check(made(check), region, {}).passed
+    assert clock.now == verdict_module.TRANSITION_TIMEOUT_SECONDS
 
 
 def test_evidence_that_is_missing_is_a_mistake_of_its_own() -> None:

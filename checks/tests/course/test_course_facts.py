@@ -12,7 +12,7 @@ from botocore.loaders import Loader
 from click.testing import CliRunner
 
 from aurora_lab.cli.main import main
-from aurora_lab.course.facts import CONFIDENCE, UnknownFactError, facts
+from aurora_lab.course.facts import CONFIDENCE_LEVELS, UnknownFactError, load_facts
 
 TOP = Path(__file__).resolve().parents[3]
 CITED_IN_CODE = re.compile(r"FACTS (\d+\.\d+(?:[–-]\d+\.\d+)?(?:(?:, | and )\d+\.\d+)*)")
@@ -61,7 +61,7 @@ def said_of(member: str) -> str:
 
 @pytest.mark.parametrize(("number", "member", "row", "api"), STATED_TWICE)
 def test_the_api_model_says_the_same(number: str, member: str, row: str, api: str) -> None:
-    assert row in facts().get(number).text
+    assert row in load_facts().get(number).text
     assert api in said_of(member)
 
 
@@ -73,7 +73,7 @@ def test_every_figure_of_a_cited_row_that_the_api_model_states_is_compared() -> 
     }
     names = re.compile(r"API `(\w+\.)?(\w+)`")
     with_figures = set()
-    for fact in (facts().get(number) for number in cited):
+    for fact in (load_facts().get(number) for number in cited):
         found = names.search(fact.source)
         # A row that names a member of the model, and has a figure, or that names none.
         if found and re.search(r"(?<![.\w`])\d", fact.text) and found[2] not in model()["operations"]:
@@ -92,17 +92,17 @@ def test_every_citation_in_the_code_leads_to_a_row() -> None:
         for group in CITED_IN_CODE.findall(file.read_text(encoding="utf-8")):
             for number in re.findall(r"\d+\.\d+", group):
                 found += 1
-                facts().get(number)
+                load_facts().get(number)
     assert found > 100, "citations are found at all"
 
 
 def test_every_row_is_whole() -> None:
-    table = facts()
+    table = load_facts()
     assert len(table.rows) > 300
     for fact in table.rows.values():
         assert fact.text, fact
         assert fact.section, fact
-        assert fact.confidence in {"", *CONFIDENCE} or fact.confidence[0] in CONFIDENCE, fact
+        assert fact.confidence in {"", *CONFIDENCE_LEVELS} or fact.confidence[0] in CONFIDENCE_LEVELS, fact
 
 
 def test_a_row_is_shown_with_its_source_and_what_the_source_is() -> None:
@@ -116,8 +116,8 @@ def test_a_row_is_shown_with_its_source_and_what_the_source_is() -> None:
 
 
 def test_a_notebook_shows_the_fact_and_folds_its_source_away() -> None:
-    fact = facts().get("8.16")
-    before, folded = fact.card(facts().keys)._repr_html_().split("<details")
+    fact = load_facts().get("8.16")
+    before, folded = fact.to_card(load_facts().abbreviations)._repr_html_().split("<details")
     assert "•</span> db.r6g.large" in before
     assert "8.16" not in before
     summary, source = folded.split("</summary>")
@@ -148,15 +148,15 @@ def test_what_is_not_there_is_said_in_one_sentence(words: list[str], sentence: s
 
 
 def test_a_number_in_brackets_is_understood() -> None:
-    assert facts().get("[3.9]").number == "3.9"
+    assert load_facts().get("[3.9]").number == "3.9"
     with pytest.raises(UnknownFactError, match="Write it as"):
-        facts().get("3.9.1")
+        load_facts().get("3.9.1")
 
 
 def test_a_card_has_no_marks_of_emphasis() -> None:
-    table = facts()
-    cards = [fact.card(table.keys) for fact in table.rows.values()]
-    shown = [value for card in cards for _, value in (*card.rows, *card.folded)]
+    table = load_facts()
+    cards = [fact.to_card(table.abbreviations) for fact in table.rows.values()]
+    shown = [value for card in cards for _, value in (*card.rows, *card.collapsed_rows)]
     assert [text for text in shown if "**" in text or " *" in text] == []
 
 
@@ -165,11 +165,11 @@ def test_what_was_looked_up_long_ago_is_listed_oldest_first() -> None:
     assert result.exit_code == 0
     *rows, last = result.output.splitlines()
     days = [row[:10].replace("no date", "").strip() for row in rows]
-    old = [fact.checked for fact in facts().search("quorum") if fact.checked < "2026-01-01"]
+    old = [fact.last_checked for fact in load_facts().search("quorum") if fact.last_checked < "2026-01-01"]
     assert days == sorted(old)
     assert days
     assert last.startswith(
-        f"{len(rows)} of {len(facts().search('quorum'))} were last looked up before 2026-01-01"
+        f"{len(rows)} of {len(load_facts().search('quorum'))} were last looked up before 2026-01-01"
     )
-    assert facts().get("5.5").checked == "2026-09-30"
-    assert facts().get("1.4").checked == "2018-01-01"
+    assert load_facts().get("5.5").last_checked == "2026-09-30"
+    assert load_facts().get("1.4").last_checked == "2018-01-01"

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
+from aurora_lab.course.lesson_source import HELD_BY
 from aurora_lab.course.places import find_places
-from aurora_lab.course.source import HELD_BY
 
 PLACES = find_places()
 HEAD = "# | real here | simulated here | only on AWS |\n# |---|---|---|\n"
@@ -26,9 +26,9 @@ def _names() -> list[str]:
     return [node.name for tree in trees for node in tree.body if isinstance(node, ast.FunctionDef)]
 
 
-@pytest.mark.parametrize("lesson", PLACES.numbers())
+@pytest.mark.parametrize("lesson", PLACES.lesson_numbers())
 def test_each_claim_of_a_table_names_the_tests_that_hold_it(lesson: str) -> None:
-    _, table = PLACES.source(lesson).read_text(encoding="utf-8").split(HEAD)
+    _, table = PLACES.source_path(lesson).read_text(encoding="utf-8").split(HEAD)
     lines = table.partition("\n\n")[0].replace("\n# ", "\n").removeprefix("# ").splitlines()
     assert lines
     for row, proof in zip(lines[::2], lines[1::2], strict=True):

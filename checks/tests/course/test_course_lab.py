@@ -14,11 +14,12 @@ from typing import Any
 import pytest
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.cards import Card, Mood
-from aurora_lab.course.checker import CheckerGoneError
-from aurora_lab.course.lab import RAISE_VARIABLE, CheckFailedError, Lab
-from aurora_lab.course.places import VARIABLE, CourseError
-from aurora_lab.course.progress import LessonRecord, Progress
+from aurora_lab.course.cards import Card, Status
+from aurora_lab.course.checker import CheckerUnavailableError
+from aurora_lab.course.lab import CHECK_MODE_ENV_VAR, CheckFailedError, Lab
+from aurora_lab.course.lesson_record import LessonRecord
+from aurora_lab.course.places import COURSE_ENV_VAR, CourseError
+from aurora_lab.course.progress import ProgressLog
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from support.running import ran
@@ -101,7 +102,7 @@ def test_a_card_asks_whether_a_later_exercise_has_changed_what_was_solved(notebo
     notebook.lab.check("99.1")
     notebook.variables["x"] = 4
     assert "later exercise" not in repr(notebook.lab.check("99.1"))
-    notebook.lab._record("99.2").passed("99.2")
+    notebook.lab._lesson_record("99.2").record_pass("99.2")
     assert "Has a later exercise changed this" in repr(notebook.lab.check("99.1"))
 
 
@@ -109,27 +110,27 @@ def test_a_checkpoints_answer_is_not_counted_as_solved(
     notebook: Notebook, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Whoever runs the whole notebook after a checkpoint runs these checks, too."""
-    made = notebooks.new()
-    cell = notebooks.code("", "answer-99-1")
+    made = notebooks.new_notebook()
+    cell = notebooks.new_code_cell("", "answer-99-1")
     cell.metadata["aurora_lab"] = {"role": "answer", "id": cell.id, "exercise": "99.1"}
     made.cells = [cell]
     saved = tmp_path / "99_one.ipynb"
     monkeypatch.setenv("JPY_SESSION_NAME", str(saved))
     notebook.variables["x"] = 3
 
-    notebooks.fill_in(cell, "x = 3")
+    notebooks.set_checkpoint_answer(cell, "x = 3")
     saved.write_text(notebooks.dumps(made))
     card = notebook.lab.check("99.1")
-    assert (card.mood, card.passed) == (Mood.NOTE, False)
+    assert (card.mood, card.passed) == (Status.INFO, False)
     assert "a checkpoint filled in the answer" in repr(card)
-    progress = Progress(Home(tmp_path))
-    assert progress.done() == {}
+    progress = ProgressLog(Home(tmp_path))
+    assert progress.solved_exercises() == {}
     assert "passed" not in LessonRecord(Home(tmp_path), "99").entry("99.1")
 
     cell.source = "x = 1 + 2"
     saved.write_text(notebooks.dumps(made))
     assert notebook.lab.check("99.1").passed
-    assert list(progress.done()) == ["99.1"]
+    assert list(progress.solved_exercises()) == ["99.1"]
 
 
 def test_a_kernel_that_knows_nothing_any_more_is_told_how_to_go_on(notebook: Notebook) -> None:
@@ -187,7 +188,11 @@ def test_evidence_that_is_not_plain_is_refused_in_a_sentence(notebook: Notebook)
 
 @pytest.mark.parametrize(
     "error",
-    [CheckerGoneError("The checker is gone."), CourseError("There is nothing."), OSError(28, "disk full")],
+    [
+        CheckerUnavailableError("The checker is gone."),
+        CourseError("There is nothing."),
+        OSError(28, "disk full"),
+    ],
 )
 def test_whatever_breaks_is_a_card(notebook: Notebook, error: Exception) -> None:
     notebook.checker.broken = error
@@ -284,7 +289,7 @@ def test_a_pass_is_noted_and_progress_shows_it(
     (tmp_path / "lessons" / "99_one.ipynb").write_text(
         json.dumps({"metadata": {}, "cells": [{"metadata": mark}]})
     )
-    monkeypatch.setenv(VARIABLE, str(tmp_path))
+    monkeypatch.setenv(COURSE_ENV_VAR, str(tmp_path))
     assert "○ 0 of 1" in repr(notebook.lab.progress())
     notebook.variables["x"] = 3
     card = notebook.lab.check("99.1")
@@ -299,7 +304,7 @@ def test_variables_are_kept_after_each_cell_for_those_who_check_from_outside(
     record = LessonRecord(Home(tmp_path), "99")
     notebook.variables["x"] = 3
     notebook.lab.notice()
-    assert record.all() == {}, "which variables are wanted is not known yet"
+    assert record.entries() == {}, "which variables are wanted is not known yet"
     notebook.lab.follow("99")
     for value, kept in ((4, 4), (object(), 4), (None, 4), ([1, {"a": 2}], [1, {"a": 2}])):
         notebook.variables["x"] = value
@@ -310,7 +315,7 @@ def test_variables_are_kept_after_each_cell_for_those_who_check_from_outside(
 def test_a_tool_that_sees_only_exceptions_is_told_by_one(
     notebook: Notebook, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv(RAISE_VARIABLE, "raise")
+    monkeypatch.setenv(CHECK_MODE_ENV_VAR, "raise")
     with pytest.raises(CheckFailedError, match=r"99\.1 One: not yet"):
         notebook.lab.check("99.1")
     notebook.variables["x"] = 3
@@ -322,7 +327,7 @@ def test_an_unknown_exercise_is_named(notebook: Notebook) -> None:
 
 
 def test_a_card_is_the_same_in_html_and_escapes_what_it_shows() -> None:
-    card = Card(Mood.FAIL, "Title", (("Seen", "`<b>` & more"), ("Hint 1 of 3", "do:\n<i>this</i>")))
+    card = Card(Status.FAIL, "Title", (("Seen", "`<b>` & more"), ("Hint 1 of 3", "do:\n<i>this</i>")))
     html = card._repr_mimebundle_()["text/html"]
     assert "<code>&lt;b&gt;</code> &amp; more" in html
     assert "<pre" in html
@@ -332,7 +337,7 @@ def test_a_card_is_the_same_in_html_and_escapes_what_it_shows() -> None:
 
 
 def test_prices_on_a_card_are_no_formula() -> None:
-    card = Card(Mood.FAIL, "Title", (("Seen", "$0.225 instead of $0.10"),))
+    card = Card(Status.FAIL, "Title", (("Seen", "$0.225 instead of $0.10"),))
     assert 'class="mathjax_ignore tex2jax_ignore"' in card._repr_html_()
 
 

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from aurora_lab.course import waiting
-from aurora_lab.course.scenarios import cluster
+from aurora_lab.course.scenarios import global_database
 from support.own_clock import Clock
 
 ARN = "arn:aws:rds:{}:123456789012:cluster:shop"
@@ -35,8 +35,8 @@ def moving(clock: Clock, arrives: float, follows: float) -> Any:
 def test_a_region_stays_up_until_its_writer_has_arrived(
     clock: Clock, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(cluster, "_shown", moving(clock, arrives=40, follows=90))
-    cluster.let_writers_arrive("us-west-2")
+    monkeypatch.setattr(global_database, "_describe_in_region", moving(clock, arrives=40, follows=90))
+    global_database.wait_for_global_switchovers("us-west-2")
     assert clock.now == 90
     assert capsys.readouterr().out.count("After that, us-west-2 goes down.") == 1
 
@@ -44,6 +44,6 @@ def test_a_region_stays_up_until_its_writer_has_arrived(
 def test_a_switchover_that_stands_still_holds_up_no_fault(
     clock: Clock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(cluster, "_shown", moving(clock, arrives=1e9, follows=0))
-    cluster.let_writers_arrive("us-west-2")
-    assert clock.now < 2 * cluster.SECONDS + 5
+    monkeypatch.setattr(global_database, "_describe_in_region", moving(clock, arrives=1e9, follows=0))
+    global_database.wait_for_global_switchovers("us-west-2")
+    assert clock.now < 2 * global_database.SWITCHOVER_SECONDS + 5

@@ -12,10 +12,11 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-from aurora_lab.course.views.live_map import Frames
-from aurora_lab.course.views.picture import draw
-from aurora_lab.course.views.terminal_map import terminal_map
-from aurora_lab.course.views.words import changes, connection_line
+from aurora_lab.course.views.cluster_map import render_map
+from aurora_lab.course.views.map_changes import describe_changes
+from aurora_lab.course.views.map_frames import FrameSequence
+from aurora_lab.course.views.terminal_map import render_terminal_map
+from aurora_lab.course.views.text_map import format_connection
 
 ZONES = ["us-west-2a", "us-west-2b", "us-west-2c"]
 SVG = "{http://www.w3.org/2000/svg}"
@@ -82,28 +83,28 @@ def test_a_serverless_instance_shows_its_capacity_and_its_pause() -> None:
         instance("w", "writer", 0, serverless=awake),
         instance("r", "reader", 1, serverless=paused, server="paused", connections=0),
     ]
-    drawn = draw(seen(cluster(instances=pair)))
+    drawn = render_map(seen(cluster(instances=pair)))
     for shown in (drawn.text, "\n".join(words(drawn.svg))):
         assert "tier 1, serverless 4.5 ACUs" in shown
         assert "tier 1, serverless 0 ACUs" in shown
     assert "reader, paused" in words(drawn.svg)
     assert "available, tier 1, serverless 4.5 ACUs" in drawn.text
     awake_again = [pair[0], instance("r", "reader", 1, serverless={**paused, "pause": "resuming"})]
-    assert changes(([cluster(instances=pair)], []), ([cluster(instances=awake_again)], [])) == [
+    assert describe_changes(([cluster(instances=pair)], []), ([cluster(instances=awake_again)], [])) == [
         "r is resuming"
     ]
 
 
 def test_an_empty_region_is_said_to_be_empty() -> None:
-    drawn = draw(seen())
+    drawn = render_map(seen())
     assert "no cluster" in repr(drawn)
     assert any("no cluster" in word for word in words(drawn.svg))
-    assert "There is no cluster x" in repr(draw(seen(cluster()), "x"))
-    assert "no instance" in words(draw(seen(cluster("", ""))).svg)
+    assert "There is no cluster x" in repr(render_map(seen(cluster()), "x"))
+    assert "no instance" in words(render_map(seen(cluster("", ""))).svg)
 
 
 def test_each_instance_stands_in_its_zone_with_role_tier_load_and_lag() -> None:
-    drawn = draw(seen(cluster()))
+    drawn = render_map(seen(cluster()))
     said = words(drawn.svg)
     assert {"w", "r1", "r2", "writer, available", "reader, available", "tier 1, db.r6g.large", *ZONES} <= set(
         said
@@ -119,13 +120,16 @@ def test_a_failover_moves_the_arrows_and_is_told() -> None:
     between = cluster(status="failing-over")
     between["volume"]["nodes"] = [{**node, "state": "idle"} for node in between["volume"]["nodes"]]
     after = cluster("r1", "w r2")
-    frames = Frames(seen(before))
-    assert "cluster c is failing-over." in frames.after(seen(between), NOW).said[-1]
-    frame = frames.after(seen(after), NOW)
-    told = frame.said[-1].partition(" ")[2]
+    frames = FrameSequence(seen(before))
+    assert "cluster c is failing-over." in frames.advance(seen(between), NOW).recent_changes[-1]
+    frame = frames.advance(seen(after), NOW)
+    told = frame.recent_changes[-1].partition(" ")[2]
     assert told.startswith("r1 is the writer now; cluster c is available; the writer endpoint leads to r1")
-    assert [arrows(frame.drawn.svg, "writer"), arrows(frame.drawn.svg, "reader")] == [{"r1"}, {"r2", "w"}]
-    assert frames.after(seen(after), NOW) is frame, "nothing new, and yet another frame"
+    assert [arrows(frame.rendered.svg, "writer"), arrows(frame.rendered.svg, "reader")] == [
+        {"r1"},
+        {"r2", "w"},
+    ]
+    assert frames.advance(seen(after), NOW) is frame, "nothing new, and yet another frame"
 
 
 def test_a_dead_storage_node_and_a_lost_quorum_are_shown_by_words() -> None:
@@ -133,12 +137,12 @@ def test_a_dead_storage_node_and_a_lost_quorum_are_shown_by_words() -> None:
     for place in (0, 1, 2):
         after["volume"]["nodes"][place]["state"] = "killed"
     after["volume"]["write_quorum"] = False
-    drawn = draw(seen(after))
+    drawn = render_map(seen(after))
     said = words(drawn.svg)
     assert {"✗ a1 killed", "✗ b1 killed", "✓ b2 in-sync", "SCL 0/1A0"} <= set(said)
     assert "cluster volume: 3 of 6 storage nodes in sync, commits wait" in said
     assert any("write quorum (4 of 6): NO; read quorum (3 of 6): yes" in word for word in said)
-    told = changes(([before], []), ([after], []))
+    told = describe_changes(([before], []), ([after], []))
     assert told[0] == "commits wait: there is no write quorum"
     assert "storage node a1 is killed" in told
 
@@ -148,18 +152,18 @@ def test_a_cluster_without_a_writer_alarms_nobody() -> None:
     new, running = cluster(writer="", readers=""), cluster()
     idle = [{**node, "state": "idle", "scl": 0} for node in new["volume"]["nodes"]]
     new["volume"] |= {"nodes": idle, "write_quorum": False, "vcl": 0, "vdl": 0}
-    drawn = draw(seen(new))
+    drawn = render_map(seen(new))
     assert "cluster volume: no writer is running; the storage nodes keep the log" in words(drawn.svg)
     for text in (" ".join(words(drawn.svg)), drawn.text):
         assert not [word for word in ("quorum", "commits wait", "VCL", "SCL") if word in text]
     for before, after in ((new, running), (running, new)):
-        assert not [said for said in changes(([before], []), ([after], [])) if "quorum" in said]
+        assert not [said for said in describe_changes(([before], []), ([after], [])) if "quorum" in said]
 
 
 def test_one_that_does_not_serve_is_a_broken_outline() -> None:
     hurt = cluster()
     hurt["instances"][1]["server"] = "frozen"
-    drawn = draw(seen(hurt))
+    drawn = render_map(seen(hurt))
     assert "reader, server frozen" in words(drawn.svg)
     boxes = {
         box.get("data-id"): next(box.iter(f"{SVG}rect")).get("stroke-dasharray")
@@ -173,7 +177,7 @@ def test_one_that_does_not_serve_is_a_broken_outline() -> None:
 def test_every_arrow_goes_into_its_box_however_many_there_are(count: int) -> None:
     readers = " ".join(f"r{number:02}" for number in range(1, count))
     custom = [{"endpoint": "mine.cluster-custom-x.us-west-2", "leads_to": ["w"], "type": "ANY"}]
-    drawn = draw(seen(cluster("w", readers, custom=custom)))
+    drawn = render_map(seen(cluster("w", readers, custom=custom)))
     assert arrows(drawn.svg, "reader") == (set(readers.split()) or {"w"})
     assert arrows(drawn.svg, "custom") == {"w"}
     assert "the custom endpoint mine leads to w" in repr(drawn)
@@ -187,16 +191,18 @@ def test_a_database_shows_its_standby_its_replica_and_its_endpoint() -> None:
     }
     replica = {**instance("copy", "read replica", 2, lag_ms=40), "source": "sales", "storage_gib": 20}
     both = seen(databases=[database, replica])
-    drawn = draw(both).svg
+    drawn = render_map(both).svg
     said = words(drawn)
     assert "<g class='al-box al-standby' data-id='standby of sales'>" in drawn
     assert drawn.count("al-box al-reader") == 1  # the replica, and not the standby
     assert {"standby of sales", "serves nobody", "endpoint → sales", "replica of sales, available"} <= set(
         said
     )
-    assert "standby in us-west-2b: synchronous, serves nobody" in repr(draw(both))
+    assert "standby in us-west-2b: synchronous, serves nobody" in repr(render_map(both))
     moved = [{**database, "az": ZONES[1]}, replica]
-    assert changes(([], both["databases"]), ([], moved)) == ["DB instance sales is in us-west-2b now"]
+    assert describe_changes(([], both["databases"]), ([], moved)) == [
+        "DB instance sales is in us-west-2b now"
+    ]
 
 
 def test_hostile_names_are_escaped_and_long_ones_fit() -> None:
@@ -206,41 +212,43 @@ def test_hostile_names_are_escaped_and_long_ones_fit() -> None:
     custom = [{"endpoint": f"{name}.x", "leads_to": [name], "type": "ANY"}] * 5
     hostile = cluster(name, "r", custom=custom, status=name)
     hostile["instances"][0]["status"] = hostile["volume"]["nodes"][0]["state"] = name
-    drawn = draw(seen(hostile, databases=[{**instance(name, "primary", 0), "source": name}], events=[event]))
-    drawn = draw(seen(hostile, events=[event], connections=[led], databases=[]))
+    drawn = render_map(
+        seen(hostile, databases=[{**instance(name, "primary", 0), "source": name}], events=[event])
+    )
+    drawn = render_map(seen(hostile, events=[event], connections=[led], databases=[]))
     assert not any("script" in node.tag for node in ET.fromstring(drawn.svg).iter())
-    assert "<script" not in drawn.bundle()["text/html"]
+    assert "<script" not in drawn.mime_bundle()["text/html"]
     title = f"cluster {hostile['id']}: {name}"
     assert max(len(word) for word in words(drawn.svg) if word != title) < 130
 
 
 def test_a_region_that_goes_away_and_comes_back_is_told_once() -> None:
-    frames = Frames(seen(cluster()))
-    away = frames.after(None, NOW)
+    frames = FrameSequence(seen(cluster()))
+    away = frames.advance(None, NOW)
     assert away.state == "away"
-    assert "hasn't answered since 03:04:05" in away.note
-    assert frames.after(None, NOW) is away
-    back = frames.after(seen(cluster()), NOW)
-    assert (back.state, back.said[-1]) == ("live", "03:04:05 the region answers again.")
-    still = frames.stand_still(NOW, "a newer map is live")
-    assert still.note == "This map stopped at 03:04:05: a newer map is live."
+    assert "hasn't answered since 03:04:05" in away.status_line
+    assert frames.advance(None, NOW) is away
+    back = frames.advance(seen(cluster()), NOW)
+    assert (back.state, back.recent_changes[-1]) == ("live", "03:04:05 the region answers again.")
+    still = frames.freeze(NOW, "a newer map is live")
+    assert still.status_line == "This map stopped at 03:04:05: a newer map is live."
 
 
 def test_events_and_connections_are_folded_away_below_the_picture() -> None:
     event = {"at": "2026-01-02T03:04:05.000Z", "SourceIdentifier": "w", "Message": "DB instance restarted."}
     led = {"at": event["at"], "host": "c.cluster-ro-x", "instance": "r1"}
-    frame = Frames(seen(cluster(), events=[event], connections=[led])).last
-    assert not [word for word in words(frame.drawn.svg) if "restarted" in word or "through the" in word]
-    assert "DB instance restarted." in frame.drawn.text
-    _, events, connections = frame.drawn.bundle()["text/html"].split("<details>")
+    frame = FrameSequence(seen(cluster(), events=[event], connections=[led])).last
+    assert not [word for word in words(frame.rendered.svg) if "restarted" in word or "through the" in word]
+    assert "DB instance restarted." in frame.rendered.text
+    _, events, connections = frame.rendered.mime_bundle()["text/html"].split("<details>")
     assert events.startswith("<summary>Events</summary>")
     assert "w: DB instance restarted." in events
     assert "through the reader endpoint of c to r1" in connections
-    assert [title for title, _ in frame.plain()["lately"]] == ["Events", "Newest connections"]
+    assert [title for title, _ in frame.to_widget_state()["lately"]] == ["Events", "Newest connections"]
 
 
 def test_jupyter_gets_a_picture_with_its_words_and_text() -> None:
-    bundle = draw(seen(cluster()))._repr_mimebundle_()
+    bundle = render_map(seen(cluster()))._repr_mimebundle_()
     assert set(bundle) == {"text/html", "text/plain"}
     found = re.search(r'src="data:image/svg\+xml;base64,([^"]+)"', bundle["text/html"])
     assert found is not None
@@ -254,7 +262,7 @@ def test_a_terminal_shows_the_same_in_words(width: int) -> None:
     hurt["volume"]["nodes"][5]["state"] = "destroyed"
     console = Console(width=width, record=True, file=None, quiet=False, force_terminal=False)
     with console.capture() as captured:
-        console.print(terminal_map(Frames(seen(hurt)).last, None, width))
+        console.print(render_terminal_map(FrameSequence(seen(hurt)).last, None, width))
     shown = captured.get()
     for word in ("Cluster c", "◆ w", "○ r1", "lag 12 ms", "✗ c2 destroyed", "──▶ r1, r2", "VCL 0/1A0"):
         assert word in shown
@@ -270,5 +278,5 @@ def test_a_terminal_shows_the_same_in_words(width: int) -> None:
     ],
 )
 def test_a_connection_is_told_by_the_name_it_asked_for(host: str, expected: str) -> None:
-    line = connection_line({"at": NOW.isoformat(), "host": host, "instance": "shop-1"})
+    line = format_connection({"at": NOW.isoformat(), "host": host, "instance": "shop-1"})
     assert line.partition(" through ")[2] == expected

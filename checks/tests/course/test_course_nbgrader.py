@@ -13,14 +13,14 @@ import pytest
 
 from aurora_lab.course import notebooks
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.lab import RAISE_VARIABLE
+from aurora_lab.course.lab import CHECK_MODE_ENV_VAR
 from aurora_lab.course.places import find_places
 from aurora_lab.grader.fresh_region import fresh_region
 from support.lesson_sources import copied
 from support.running import ran
 
 PLACES = find_places()
-NUMBERS = PLACES.numbers()
+NUMBERS = PLACES.lesson_numbers()
 EXECUTED = NUMBERS[:1]
 """`validate` executes a notebook. All are executed by other tests, and marked by the same lines of code."""
 SECONDS = 240.0
@@ -47,21 +47,21 @@ def nbgrader(folder: Path, *arguments: str, environ: dict[str, str] | None = Non
 def test_an_assignment_is_made_of_the_solved_notebooks(tmp_path: Path) -> None:
     (tmp_path / "source" / "lessons").mkdir(parents=True)
     for number in NUMBERS:
-        shutil.copy(PLACES.source(number).with_suffix(".ipynb"), tmp_path / "source" / "lessons")
+        shutil.copy(PLACES.source_path(number).with_suffix(".ipynb"), tmp_path / "source" / "lessons")
     (tmp_path / "nbgrader_config.py").write_text("c = get_config()\n")
     said = nbgrader(tmp_path, "generate_assignment", "lessons", f"--CourseDirectory.root={tmp_path}")
     assert not re.search(r"WARNING|ERROR", said), said
     for number in NUMBERS:
-        name = PLACES.source(number).with_suffix(".ipynb").name
+        name = PLACES.source_path(number).with_suffix(".ipynb").name
         released = notebooks.read(tmp_path / "release" / "lessons" / name)
         assert "SOLUTION" not in notebooks.dumps(released)
         graded = [cell for cell in released.cells if cell.metadata.get("nbgrader", {}).get("grade")]
-        assert len(graded) == len(load_lesson(PLACES.check_file(number)).exercises)
+        assert len(graded) == len(load_lesson(PLACES.checks_path(number)).exercises)
         assert all(cell.metadata.nbgrader.checksum for cell in graded)
 
 
 def test_one_learners_clusters_do_not_count_for_the_next(tmp_path: Path) -> None:
-    solved = PLACES.source("00").with_suffix(".ipynb")
+    solved = PLACES.source_path("00").with_suffix(".ipynb")
     (tmp_path / "source" / "lessons").mkdir(parents=True)
     shutil.copy(solved, tmp_path / "source" / "lessons")
     shutil.copy(PLACES.root / "docker" / "grading" / "nbgrader_config.py", tmp_path)
@@ -84,9 +84,9 @@ def test_one_learners_clusters_do_not_count_for_the_next(tmp_path: Path) -> None
 
 def test_a_crashed_check_gives_no_score(tmp_path: Path) -> None:
     course = copied(PLACES, tmp_path / "course")
-    check = course.check_file("00") / "e01_version.py"
+    check = course.checks_path("00") / "e01_version.py"
     check.write_text(re.sub(r"(?m)^def check.*\n", r"\g<0>    1 / 0\n", check.read_text()))
-    solved = PLACES.source("00").with_suffix(".ipynb")
+    solved = PLACES.source_path("00").with_suffix(".ipynb")
     (tmp_path / "source" / "lessons").mkdir(parents=True)
     shutil.copy(solved, tmp_path / "source" / "lessons")
     shutil.copy(PLACES.root / "docker" / "grading" / "nbgrader_config.py", tmp_path)
@@ -103,20 +103,20 @@ def validated(folder: Path, notebook: Path) -> str:
     """What `nbgrader validate` says of a notebook on a fresh region, where failed checks raise."""
     shutil.copy(notebook, folder)
     with fresh_region(scale=50.0, runtime="embedded") as region:
-        environ = {**region.environment(), RAISE_VARIABLE: "raise"}
+        environ = {**region.environment(), CHECK_MODE_ENV_VAR: "raise"}
         return nbgrader(folder, "validate", notebook.name, environ=environ)
 
 
 @pytest.mark.parametrize("number", EXECUTED)
 def test_the_solved_notebook_validates(tmp_path: Path, number: str) -> None:
-    said = validated(tmp_path, PLACES.source(number).with_suffix(".ipynb"))
+    said = validated(tmp_path, PLACES.source_path(number).with_suffix(".ipynb"))
     assert "Success! Your notebook passes all the tests." in said
 
 
 @pytest.mark.parametrize("number", EXECUTED)
 def test_the_lesson_validates_and_each_check_fails(tmp_path: Path, number: str) -> None:
-    said = validated(tmp_path, PLACES.lesson(number))
-    exercises = load_lesson(PLACES.check_file(number)).exercises
+    said = validated(tmp_path, PLACES.notebook_path(number))
+    exercises = load_lesson(PLACES.checks_path(number)).exercises
     assert f"VALIDATION FAILED ON {len(exercises)} CELL(S)" in said
     assert "CHANGED" not in said, "a check cell would count as tampered with"
     for exercise in exercises.values():

@@ -6,7 +6,7 @@ import ast
 
 import pytest
 
-from aurora_lab.course.alone import Cell, Needed, Part
+from aurora_lab.course.prerequisites import ParsedCell, PrerequisiteFinder, Section
 
 
 def needed(
@@ -17,11 +17,16 @@ def needed(
     leaves: str | None = None,
 ) -> list[str]:
     """The statements that are kept of these cells; those with a number in `answers` are a solution's."""
-    earlier = Part(
-        [Cell(ast.parse(cell).body, given=number not in answers) for number, cell in enumerate(cells)],
+    earlier = Section(
+        [
+            ParsedCell(ast.parse(cell).body, is_given=number not in answers)
+            for number, cell in enumerate(cells)
+        ],
         None if leaves is None else ast.parse(leaves).body,
     )
-    found = Needed([earlier], Part([Cell(ast.parse(part).body, given=True)])).statements(wanted)
+    found = PrerequisiteFinder(
+        [earlier], Section([ParsedCell(ast.parse(part).body, is_given=True)])
+    ).required_statements(wanted)
     return [ast.unparse(each) for each in found]
 
 

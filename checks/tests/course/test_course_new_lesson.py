@@ -12,10 +12,11 @@ import pexpect  # type: ignore[import-untyped]
 import pytest
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.classroom import look
-from aurora_lab.course.places import VARIABLE, Places, first_open, read_catalog
-from aurora_lab.course.plaintext import Runner
-from aurora_lab.course.progress import LessonRecord, Progress
+from aurora_lab.course.classroom import read_class_status
+from aurora_lab.course.kernel_runner import KernelRunner
+from aurora_lab.course.lesson_record import LessonRecord
+from aurora_lab.course.places import COURSE_ENV_VAR, CoursePaths, first_unfinished_lesson, read_catalog
+from aurora_lab.course.progress import ProgressLog
 from aurora_lab.emulator.client.environment import activation_change, program_folders
 from aurora_lab.grader.grade import Options, grade
 from aurora_lab.grader.items import BY_CHECKPOINT
@@ -91,17 +92,17 @@ pytestmark = [pytest.mark.ci("long scenes"), pytest.mark.timeout(600)]
 
 
 @pytest.fixture(scope="module")
-def course(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Places]:
+def course(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CoursePaths]:
     """A course of the one lesson, built."""
     root = tmp_path_factory.mktemp("course")
-    places = Places(root)
+    places = CoursePaths(root)
     for folder in (places.lessons, places.checks, places.solutions):
         folder.mkdir()
     exercises = "".join(EXERCISE.format(number=number) for number in range(1, 7))
     (places.solutions / "98_tiny.py").write_text(HEAD + exercises + TAIL)
     (places.checks / "lesson_98.py").write_text(CHECKS)
     with pytest.MonkeyPatch.context() as patch:
-        patch.setenv(VARIABLE, str(root))
+        patch.setenv(COURSE_ENV_VAR, str(root))
         done = aurora_lab("build")
         assert done.returncode == 0, done.stderr
         yield places
@@ -122,26 +123,30 @@ def aurora_lab(*arguments: str, **more: str) -> subprocess.CompletedProcess[str]
     )
 
 
-def test_both_notebooks_are_built_and_no_drift_is_found(course: Places) -> None:
-    assert course.lesson("98").exists()
-    solved = notebooks.read(course.source("98").with_suffix(".ipynb"))
-    checks = [cell for cell in solved.cells if notebooks.mark(cell).get("role") == "check"]
+def test_both_notebooks_are_built_and_no_drift_is_found(course: CoursePaths) -> None:
+    assert course.notebook_path("98").exists()
+    solved = notebooks.read(course.source_path("98").with_suffix(".ipynb"))
+    checks = [cell for cell in solved.cells if notebooks.cell_mark(cell).get("role") == "check"]
     assert all("passed" in cell.outputs[-1].data["text/plain"] for cell in checks)
     assert aurora_lab("build", "--check").returncode == 0
-    course.source("98").write_text(course.source("98").read_text().replace("one writer", "1 writer"))
+    course.source_path("98").write_text(
+        course.source_path("98").read_text().replace("one writer", "1 writer")
+    )
     assert "98_tiny.ipynb is not what 98_tiny.py gives" in aurora_lab("build", "98", "--check").stderr
-    course.source("98").write_text(course.source("98").read_text().replace("1 writer", "one writer"))
+    course.source_path("98").write_text(
+        course.source_path("98").read_text().replace("1 writer", "one writer")
+    )
 
 
-def test_it_is_in_the_list_and_opened_first(course: Places) -> None:
+def test_it_is_in_the_list_and_opened_first(course: CoursePaths) -> None:
     (entry,) = read_catalog(course.lessons)
     assert (entry.number, entry.title, len(entry.exercises)) == ("98", "A tiny lesson", 6)
-    assert first_open([entry], set()) == entry
+    assert first_unfinished_lesson([entry], set()) == entry
 
 
-def test_it_is_graded(course: Places) -> None:
+def test_it_is_graded(course: CoursePaths) -> None:
     found = grade(
-        course.source("98").with_suffix(".ipynb"), Options(prove=True, runtime="embedded", scale=50.0)
+        course.source_path("98").with_suffix(".ipynb"), Options(prove=True, runtime="embedded", scale=50.0)
     )
     solved = [result for result in found if result.kind == "exercise"]
     assert [result.passed for result in solved] == [True] * 6
@@ -153,9 +158,9 @@ def test_it_is_graded(course: Places) -> None:
     [f"{CHECKS}\nCELL_SECONDS = 60\n", CHECKS.replace('hints=["a"', 'cell_seconds=60, hints=["a"')],
     ids=["the lesson's", "the exercise's"],
 )
-def test_its_cells_may_take_longer_than_usual(course: Places, tmp_path: Path, more: str) -> None:
-    checks, slow = course.check_file("98"), tmp_path / "98_tiny.ipynb"
-    notebook = notebooks.read(course.source("98").with_suffix(".ipynb"))
+def test_its_cells_may_take_longer_than_usual(course: CoursePaths, tmp_path: Path, more: str) -> None:
+    checks, slow = course.checks_path("98"), tmp_path / "98_tiny.ipynb"
+    notebook = notebooks.read(course.source_path("98").with_suffix(".ipynb"))
     answer = next(cell for cell in notebook.cells if cell.id == "answer-98-1")
     answer.source += "\nimport time\ntime.sleep(3)"
     slow.write_text(notebooks.dumps(notebook))
@@ -165,7 +170,7 @@ def test_its_cells_may_take_longer_than_usual(course: Places, tmp_path: Path, mo
     assert [result.passed for result in found] == [True] * 6
 
 
-def test_a_checkpoint_asks_removes_and_begins(course: Places, real: LocalRegion, tmp_path: Path) -> None:
+def test_a_checkpoint_asks_removes_and_begins(course: CoursePaths, real: LocalRegion, tmp_path: Path) -> None:
     name = real.cluster(2)
     real.rds.create_db_cluster_endpoint(
         DBClusterIdentifier=name,
@@ -179,8 +184,8 @@ def test_a_checkpoint_asks_removes_and_begins(course: Places, real: LocalRegion,
     work = tmp_path / "work"
     work.mkdir()
     (work / "98_tiny.ipynb").write_text("my work")
-    LessonRecord(real.home, "98").predict("98.1", "a")
-    Progress(real.home).passed("98.1")
+    LessonRecord(real.home, "98").record_prediction("98.1", "a")
+    ProgressLog(real.home).record_pass("98.1")
     own = {"AURORA_LAB_HOME": str(real.home.folder), "AURORA_LAB_WORKSPACE": str(work)}
 
     refused = aurora_lab("checkpoint", "98", **own)
@@ -197,15 +202,15 @@ def test_a_checkpoint_asks_removes_and_begins(course: Places, real: LocalRegion,
     assert [cluster["DBClusterIdentifier"] for cluster in clusters] == ["tiny"]
     assert real.rds.describe_db_instances()["DBInstances"] == []
     assert dsql.list_clusters()["clusters"] == []
-    assert (work / "98_tiny.ipynb").read_bytes() == course.lesson("98").read_bytes()
+    assert (work / "98_tiny.ipynb").read_bytes() == course.notebook_path("98").read_bytes()
     (backup,) = (work / "backups").iterdir()
     assert backup.read_text() == "my work"
-    assert list(Progress(real.home).done()) == ["98.1"]
+    assert list(ProgressLog(real.home).solved_exercises()) == ["98.1"]
     assert LessonRecord(real.home, "98").entry("98.1")["prediction"] == "a"
 
 
 def test_a_checkpoint_of_an_exercise_takes_nothing_from_anybody(
-    course: Places, real: LocalRegion, tmp_path: Path
+    course: CoursePaths, real: LocalRegion, tmp_path: Path
 ) -> None:
     """98.1 is solved, 98.2 answered and never checked, 98.3 open. Then everybody is brought to 98.4."""
     learner = tmp_path / "ann"
@@ -213,17 +218,17 @@ def test_a_checkpoint_of_an_exercise_takes_nothing_from_anybody(
     (learner / "region").symlink_to(real.home.folder)
     work = learner / "aurora-lab"
     own = {"AURORA_LAB_HOME": str(real.home.folder), "AURORA_LAB_WORKSPACE": str(work)}
-    notebook = notebooks.read(course.lesson("98"))
+    notebook = notebooks.read(course.notebook_path("98"))
     mine = {"answer-98-1": "x1 = 10 * 100", "answer-98-2": "x2 = 2 * 10 ** 3"}
     for cell in notebook.cells:
         cell.source = mine.get(cell.id, cell.source)
     work.mkdir()
-    path = work / course.lesson("98").name
+    path = work / course.notebook_path("98").name
     path.write_text(notebooks.dumps(notebook))
     record = LessonRecord(real.home, "98")
     record.path.unlink(missing_ok=True)
-    record.passed("98.1")
-    Progress(real.home).passed("98.1")
+    record.record_pass("98.1")
+    ProgressLog(real.home).record_pass("98.1")
 
     for goal in ("98.3", "98.4"):
         done = aurora_lab("checkpoint", goal, "--yes", **own)
@@ -236,10 +241,10 @@ def test_a_checkpoint_of_an_exercise_takes_nothing_from_anybody(
     assert "x2 = 2 * 1000" in answers["solution-98-2"]
     assert "solution-98-1" not in answers
 
-    (seen,) = look(tmp_path, "98")
-    assert [name for name, each in seen.tries.items() if each.passed] == ["98.1"]
-    assert not any(each.prediction for each in seen.tries.values())
-    assert list(Progress(real.home).done()) == ["98.1"]
+    (seen,) = read_class_status(tmp_path, "98")
+    assert [name for name, each in seen.attempts.items() if each.passed] == ["98.1"]
+    assert not any(each.prediction for each in seen.attempts.values())
+    assert list(ProgressLog(real.home).solved_exercises()) == ["98.1"]
     graded = grade(path, Options(runtime="embedded", scale=50.0, until="98.4"))
     assert [(each.passed, each.name) for each in graded] == [
         (True, ""),
@@ -254,7 +259,7 @@ def test_a_checkpoint_of_an_exercise_takes_nothing_from_anybody(
 
 @pytest.mark.skipif(sys.platform == "win32", reason="Windows has no pseudo-terminals of this kind")
 def test_a_notebook_that_its_own_kernel_runs_is_followed(
-    course: Places, real: LocalRegion, tmp_path: Path
+    course: CoursePaths, real: LocalRegion, tmp_path: Path
 ) -> None:
     work = tmp_path / "work"
     own = {**os.environ, "AURORA_LAB_HOME": str(real.home.folder), "AURORA_LAB_WORKSPACE": str(work)}
@@ -263,10 +268,10 @@ def test_a_notebook_that_its_own_kernel_runs_is_followed(
     )
     environ = activation_change(real.home, real.info, None, own, save_secrets=False).apply(own)
     said: list[str] = []
-    kernel = Runner(tmp_path, environ, "98", said.append)
+    kernel = KernelRunner(tmp_path, environ, "98", said.append)
     try:
         terminal.expect_exact("Now 98.1")
-        file = work / course.lesson("98").name
+        file = work / course.notebook_path("98").name
         for number, value, sees in ((1, 2, "98.1 Number 1: not yet"), (1, 1000, "98.1 Number 1: passed")):
             assert not kernel.run("1 / 0"), "and what is run right after an error is run"
             # As JupyterLab does: the kernel runs the cell, then the file is saved.
@@ -285,6 +290,6 @@ def test_a_notebook_that_its_own_kernel_runs_is_followed(
         terminal.close(force=True)
 
 
-def test_a_checkpoint_of_no_lesson_is_named(course: Places) -> None:
+def test_a_checkpoint_of_no_lesson_is_named(course: CoursePaths) -> None:
     assert "There is no lesson '42'" in aurora_lab("checkpoint", "42").stderr
     assert course.root.exists()

@@ -10,7 +10,7 @@ import pytest
 from IPython.core.interactiveshell import InteractiveShell
 from IPython.core.pylabtools import select_figure_formats
 
-from aurora_lab.course.views.plots import SHARP, follow_theme
+from aurora_lab.course.views.plots import PIXEL_RATIO, register_plot_formatter
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -32,7 +32,7 @@ def test_a_plot_is_an_image_that_follows_the_theme(figure: Figure) -> None:
     axes.plot([1, 2], label="a < b")
     axes.set(title="Readers", xlabel="minutes")
     shell = InteractiveShell()
-    follow_theme(shell)
+    register_plot_formatter(shell)
     select_figure_formats(shell, {"png"})  # as matplotlib's backend does, later
     shown, _ = shell.display_formatter.format(figure)
     assert "image/png" in shown
@@ -41,10 +41,10 @@ def test_a_plot_is_an_image_that_follows_the_theme(figure: Figure) -> None:
     assert "filter:invert(min(1,var(--jp-shadow-base-lightness,0)))" in html
     drawn = b64decode(html.partition("data:image/png;base64,")[2].partition('"')[0])
     (width,) = struct.unpack(">I", drawn[16:20])
-    assert f'width="{width // SHARP}"' in html
+    assert f'width="{width // PIXEL_RATIO}"' in html
 
 
 def test_an_empty_figure_shows_nothing(figure: Figure) -> None:
     shell = InteractiveShell()
-    follow_theme(shell)
+    register_plot_formatter(shell)
     assert "text/html" not in shell.display_formatter.format(figure)[0]

@@ -7,14 +7,14 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.course.places import find_places, first_open, read_catalog
-from aurora_lab.course.progress import Progress, how_far, progress_card
+from aurora_lab.course.places import find_places, first_unfinished_lesson, read_catalog
+from aurora_lab.course.progress import ProgressLog, format_lesson_progress, progress_card
 from aurora_lab.emulator.controlplane.home import Home
 
 
 @pytest.fixture
-def progress(tmp_path: Path) -> Progress:
-    return Progress(Home(tmp_path / "home"))
+def progress(tmp_path: Path) -> ProgressLog:
+    return ProgressLog(Home(tmp_path / "home"))
 
 
 def lessons(folder: Path, extra: int = 0, **exercises: int) -> Path:
@@ -31,97 +31,104 @@ def lessons(folder: Path, extra: int = 0, **exercises: int) -> Path:
     return folder
 
 
-def test_each_exercise_is_noted_once(progress: Progress) -> None:
+def test_each_exercise_is_noted_once(progress: ProgressLog) -> None:
     for exercise in ("05.1", "05.10", "05.1"):
-        progress.passed(exercise)
-    assert list(progress.done()) == ["05.1", "05.10"]
+        progress.record_pass(exercise)
+    assert list(progress.solved_exercises()) == ["05.1", "05.10"]
     lines = progress.path.read_text().splitlines()
     assert lines[0].startswith("#")
     assert len(lines) == 3
 
 
-def test_a_lesson_that_is_begun_anew_counts_from_there(progress: Progress) -> None:
+def test_a_lesson_that_is_begun_anew_counts_from_there(progress: ProgressLog) -> None:
     for exercise in ("05.1", "06.1"):
-        progress.passed(exercise)
-    progress.begin_anew("05")
-    assert list(progress.done()) == ["06.1"]
-    progress.begin_anew("05")
-    progress.passed("05.1")
-    assert sorted(progress.done()) == ["05.1", "06.1"]
+        progress.record_pass(exercise)
+    progress.reset_lesson("05")
+    assert list(progress.solved_exercises()) == ["06.1"]
+    progress.reset_lesson("05")
+    progress.record_pass("05.1")
+    assert sorted(progress.solved_exercises()) == ["05.1", "06.1"]
     assert progress.path.read_text().count("05 begun anew") == 1
 
 
 @pytest.mark.parametrize(
     "left", ["00.2 pas", "00", "00.2 passed 2026-12-22T04:2", "\0" * 20, "00 begun an", "00.2 passed\r\n"]
 )
-def test_what_is_solved_after_a_crash_counts(progress: Progress, left: str) -> None:
+def test_what_is_solved_after_a_crash_counts(progress: ProgressLog, left: str) -> None:
     head = "# What you have solved\n00.1 passed 2026-12-22T04:28:12.935Z\n"
     progress.path.parent.mkdir()
     progress.path.write_text(head + left, newline="")
-    progress.passed("00.3")
-    assert {"00.1", "00.3"} <= set(progress.done())
+    progress.record_pass("00.3")
+    assert {"00.1", "00.3"} <= set(progress.solved_exercises())
     assert progress.path.read_text().startswith(head + left.rstrip("\r\n"))
     # An earlier release wrote on in the same line.
     progress.path.write_text(f"{head}{left}00.3 passed 2026-12-22T05:00:00.000Z\n", newline="")
-    assert {"00.1", "00.3"} <= set(progress.done())
+    assert {"00.1", "00.3"} <= set(progress.solved_exercises())
 
 
-def test_lines_of_a_learners_own_are_left_alone(progress: Progress) -> None:
+def test_lines_of_a_learners_own_are_left_alone(progress: ProgressLog) -> None:
     progress.path.parent.mkdir()
     progress.path.write_bytes(
         b"a note of mine \xff\nI think 05.6 passed\n  05.2   passed\n5.3 passed\n05.4 failed\n"
     )
-    progress.passed("05.1")
-    assert list(progress.done()) == ["05.2", "05.1"]
+    progress.record_pass("05.1")
+    assert list(progress.solved_exercises()) == ["05.2", "05.1"]
     assert progress.path.read_bytes().startswith(b"a note of mine \xff\n")
 
 
-def test_the_card_says_how_far_each_lesson_is(progress: Progress, tmp_path: Path) -> None:
+def test_the_card_says_how_far_each_lesson_is(progress: ProgressLog, tmp_path: Path) -> None:
     entries = read_catalog(lessons(tmp_path, _05_one=2, _06_two=1))
-    progress.passed("05.2")
+    progress.record_pass("05.2")
     shown = repr(progress_card(entries, progress))
     assert "1 of 3 exercises solved" in shown
     assert "05 Lesson 05: ○● 1 of 2" in shown
     assert "Next is 05.1." in shown
-    progress.passed("05.1")
+    progress.record_pass("05.1")
     assert "Next is 06.1." in repr(progress_card(entries, progress))
-    progress.passed("06.1")
+    progress.record_pass("06.1")
     assert "You've solved everything." in repr(progress_card(entries, progress))
 
 
-def test_next_is_what_follows_the_lesson_that_was_solved_last(progress: Progress, tmp_path: Path) -> None:
+def test_next_is_what_follows_the_lesson_that_was_solved_last(progress: ProgressLog, tmp_path: Path) -> None:
     entries = read_catalog(lessons(tmp_path, _00_first=1, _05_one=1, _06_two=1))
-    progress.passed("05.1")
+    progress.record_pass("05.1")
     assert "Next is 06.1." in repr(progress_card(entries, progress))
-    progress.passed("06.1")
+    progress.record_pass("06.1")
     assert "Next is 00.1." in repr(progress_card(entries, progress))
 
 
-def test_exercises_for_those_who_have_time_keep_nobody(progress: Progress, tmp_path: Path) -> None:
+def test_exercises_for_those_who_have_time_keep_nobody(progress: ProgressLog, tmp_path: Path) -> None:
     entries = read_catalog(lessons(tmp_path, extra=1, _05_one=2, _06_two=2))
-    assert how_far(entries[0], progress.done()) == "0 of 2 exercises solved. Next is 05.1."
-    progress.passed("05.1")
     assert (
-        how_far(entries[0], progress.done()) == "1 of 2 exercises solved. The lesson is done; 05.2 can wait."
+        format_lesson_progress(entries[0], progress.solved_exercises())
+        == "0 of 2 exercises solved. Next is 05.1."
     )
-    assert first_open(entries, progress.done().keys()) == entries[1]
+    progress.record_pass("05.1")
+    assert (
+        format_lesson_progress(entries[0], progress.solved_exercises())
+        == "1 of 2 exercises solved. The lesson is done; 05.2 can wait."
+    )
+    assert first_unfinished_lesson(entries, progress.solved_exercises().keys()) == entries[1]
     assert "Next is 06.1." in repr(progress_card(entries, progress))
-    progress.passed("06.1")
+    progress.record_pass("06.1")
     assert "Next is 06.2." in repr(progress_card(entries, progress))
     for exercise in ("06.2", "05.2"):
-        progress.passed(exercise)
-    assert how_far(entries[0], progress.done()) == "2 of 2 exercises solved. The lesson is done."
+        progress.record_pass(exercise)
+    assert (
+        format_lesson_progress(entries[0], progress.solved_exercises())
+        == "2 of 2 exercises solved. The lesson is done."
+    )
 
 
-def test_the_first_lesson_that_is_not_done_is_opened(progress: Progress, tmp_path: Path) -> None:
+def test_the_first_lesson_that_is_not_done_is_opened(progress: ProgressLog, tmp_path: Path) -> None:
     entries = read_catalog(lessons(tmp_path, _05_one=2, _06_two=1))
     opened = []
     for exercise in ("05.2", "05.1", "06.1"):
-        progress.passed(exercise)
-        entry = first_open(entries, progress.done().keys())
+        progress.record_pass(exercise)
+        entry = first_unfinished_lesson(entries, progress.solved_exercises().keys())
         opened.append(entry.number if entry else None)
     assert opened == ["05", "06", "06"]
-    assert first_open([], set()) is None
+    assert first_unfinished_lesson([], set()) is None
 
 
 def test_a_notebook_that_cannot_be_read_is_listed_all_the_same(tmp_path: Path) -> None:

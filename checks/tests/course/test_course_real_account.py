@@ -15,8 +15,9 @@ from click.testing import CliRunner
 
 from aurora_lab.cli.main import main
 from aurora_lab.cli.region import aws as commands
-from aurora_lab.course.real_aws.cells import RealAws, in_place_of_aws
-from aurora_lab.course.real_aws.session import REGION, CredentialsError, RealAwsError, explained, real_session
+from aurora_lab.course.real_aws.api import RealAws, emulated_account
+from aurora_lab.course.real_aws.errors import CredentialsError, RealAwsError, to_real_aws_error
+from aurora_lab.course.real_aws.session import PRICE_REGION, open_aws_session
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET, RegionInfo
 from support.fake_account import refusal
 from support.lab_surroundings import LAB, REAL_KEY, lab_shell, plain_shell, write_profiles
@@ -47,18 +48,18 @@ def test_the_guard_holds_back_what_leaves_this_machine(tried: list[str]) -> None
 
 
 def test_a_real_session_takes_nothing_of_the_lab(profiles: str, tried: list[str]) -> None:
-    account = RealAws(real_session("mine", "us-east-1", profiles))
+    account = RealAws(open_aws_session("mine", "us-east-1", profiles))
     assert account.rds.meta.endpoint_url == f"https://rds.us-east-1.{AWS}"
     assert account.rds._get_credentials().access_key == REAL_KEY
     with pytest.raises(RealAwsError, match="AWS could not be reached"):
-        account.caller()
+        account.get_caller_identity()
     assert set(tried) == {f"sts.us-east-1.{AWS}"}, "neither the lab's endpoint nor the profile's"
 
 
 def test_the_keys_of_a_role_are_not_asked_of_the_lab(profiles: str, tried: list[str]) -> None:
-    account = RealAws(real_session("role", "us-east-1", profiles))
+    account = RealAws(open_aws_session("role", "us-east-1", profiles))
     with pytest.raises(RealAwsError, match="AWS could not be reached"):
-        account.caller()
+        account.get_caller_identity()
     assert tried
     assert all(host.startswith("sts.") and host.endswith(AWS) for host in tried)
 
@@ -76,7 +77,7 @@ def test_a_profile_that_will_not_do_is_named(
     profiles: str, name: str | None, says: str, tried: list[str]
 ) -> None:
     with pytest.raises(CredentialsError, match=says):
-        real_session(name, "us-east-1", profiles)
+        open_aws_session(name, "us-east-1", profiles)
     assert tried == []
 
 
@@ -87,7 +88,7 @@ def test_a_profile_of_aws_login_says_which_package_it_needs(
     with Path(profiles, "config").open("a") as config:
         config.write("[profile signed-in]\nlogin_session = arn:aws:iam::123456789012:user/ada\n")
     with pytest.raises(CredentialsError, match=r"botocore\[crt\]"):
-        real_session("signed-in", "us-east-1", profiles)
+        open_aws_session("signed-in", "us-east-1", profiles)
     assert tried == []
 
 
@@ -95,7 +96,7 @@ def test_in_a_shell_of_ones_own_its_keys_are_taken(tmp_path: Path, monkeypatch: 
     plain_shell(monkeypatch, tmp_path)
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", REAL_KEY)
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "real")
-    found = real_session(None, "us-east-1").get_credentials()
+    found = open_aws_session(None, "us-east-1").get_credentials()
     assert found.access_key == REAL_KEY
 
 
@@ -105,7 +106,7 @@ def test_a_role_of_the_machine_is_not_asked_for(
     plain_shell(monkeypatch, tmp_path)
     monkeypatch.setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", "http://169.254.170.2/keys")
     with pytest.raises(CredentialsError, match="no AWS credentials for this shell"):
-        real_session(None, "us-east-1")
+        open_aws_session(None, "us-east-1")
     assert tried == []
 
 
@@ -128,7 +129,7 @@ def test_the_lab_in_the_place_of_aws_gets_dummy_keys(tmp_path: Path, monkeypatch
     plain_shell(monkeypatch, tmp_path)
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", REAL_KEY)
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "real")
-    account = in_place_of_aws(RegionInfo(1, 9, "127.0.0.1", 5432, "", "us-west-2", "embedded"))
+    account = emulated_account(RegionInfo(1, 9, "127.0.0.1", 5432, "", "us-west-2", "embedded"))
     assert account.rds.meta.endpoint_url == LAB
     assert account.rds._get_credentials().access_key == DUMMY_KEY
 
@@ -139,12 +140,12 @@ def test_the_lab_in_the_place_of_aws_gets_dummy_keys(tmp_path: Path, monkeypatch
 )
 def test_a_region_that_is_none_is_said(profiles: str, region: str, says: str) -> None:
     with pytest.raises(RealAwsError, match=says):
-        real_session("mine", region, profiles)
+        open_aws_session("mine", region, profiles)
 
 
 @pytest.mark.parametrize(
     ("named", "regions"),
-    [((), None), (("--region", "eu-west-1"), ("eu-west-1",)), (("--region", REGION), (REGION,))],
+    [((), None), (("--region", "eu-west-1"), ("eu-west-1",)), (("--region", PRICE_REGION), (PRICE_REGION,))],
 )
 def test_a_region_that_is_named_is_the_only_one_looked_at(
     named: tuple[str, ...], regions: object, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -197,7 +198,7 @@ def test_a_region_that_is_named_is_the_only_one_looked_at(
 def test_each_refusal_is_one_sentence(
     error: BotoCoreError | ClientError, kind: type[RealAwsError], says: str
 ) -> None:
-    found = explained(error)
+    found = to_real_aws_error(error)
     assert type(found) is kind
     with pytest.raises(kind, match=says):
         raise found

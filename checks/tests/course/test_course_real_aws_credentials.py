@@ -15,7 +15,8 @@ import boto3
 import pytest
 from botocore.awsrequest import AWSPreparedRequest, AWSResponse
 
-from aurora_lab.course.real_aws.session import REGION, CredentialsError, profile_of, real_session
+from aurora_lab.course.real_aws.errors import CredentialsError
+from aurora_lab.course.real_aws.session import PRICE_REGION, open_aws_session, session_profile
 from aurora_lab.emulator.client.environment import activation_change
 from aurora_lab.emulator.client.launchers import lab_bin_folders
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
@@ -135,7 +136,7 @@ def test_helper_runs_in_the_users_environment(
 ) -> None:
     connect(audience)
     in_the_lab = dict(os.environ)
-    assert access_key(real_session(profile, REGION)) == "HELPERKEY"
+    assert access_key(open_aws_session(profile, PRICE_REGION)) == "HELPERKEY"
     at_first, refreshed, *_ = helper_runs(tmp_path)
     assert client_settings(at_first) == client_settings(refreshed) == client_settings(users)
     assert dict(os.environ) == in_the_lab
@@ -145,7 +146,7 @@ def test_helper_at_the_end_of_a_chain_of_roles(
     users: dict[str, str], connect: Connect, sent: list[AWSPreparedRequest], tmp_path: Path
 ) -> None:
     connect(Audience.NOTEBOOK)
-    assert access_key(real_session("second-role", REGION)) == "ROLEKEY"
+    assert access_key(open_aws_session("second-role", PRICE_REGION)) == "ROLEKEY"
     assert [signer(request) for request in sent] == ["HELPERKEY", "ROLEKEY"]
     assert {request.url for request in sent} == {"https://sts.us-east-1.amazonaws.com/"}
     assert all(client_settings(run) == client_settings(users) for run in helper_runs(tmp_path))
@@ -158,13 +159,13 @@ def test_labs_own_aws_does_not_hide_version_2(
     monkeypatch.setenv("PATH", lab_bin_folders()[0], prepend=os.pathsep)
     if uv:
         monkeypatch.setenv("UV", "uv")
-    assert access_key(real_session("recipe", REGION)) == "HELPERKEY"
+    assert access_key(open_aws_session("recipe", PRICE_REGION)) == "HELPERKEY"
     assert helper_runs(tmp_path)[0]["PATH"].startswith(str(tmp_path / "bin") if uv else lab_bin_folders()[0])
 
 
 def test_connected_shell_keeps_using_the_users_profile(connect: Connect) -> None:
     connect(Audience.SHELL)
-    assert profile_of(real_session(None, REGION)) == "helper"
+    assert session_profile(open_aws_session(None, PRICE_REGION)) == "helper"
 
 
 def test_role_from_the_environment_never_gets_the_labs_keys(
@@ -173,10 +174,10 @@ def test_role_from_the_environment_never_gets_the_labs_keys(
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", "USERSKEY")
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "s")
     connect(Audience.SHELL)
-    assert access_key(real_session("from-environment", REGION)) == "ROLEKEY"
+    assert access_key(open_aws_session("from-environment", PRICE_REGION)) == "ROLEKEY"
     connect(Audience.NOTEBOOK)
     with pytest.raises(CredentialsError, match="give the profile a `source_profile`"):
-        real_session("from-environment", REGION)
+        open_aws_session("from-environment", PRICE_REGION)
     assert [signer(request) for request in sent] == ["USERSKEY"]
 
 
@@ -188,7 +189,7 @@ def test_sso_token_comes_from_the_users_cache_and_goes_to_aws(
     token = {"accessToken": "TOKEN", "expiresAt": "2100-01-01T00:00:00Z"}
     (tmp_path / f"{hashlib.sha1(START_URL.encode()).hexdigest()}.json").write_text(json.dumps(token))
     connect(Audience.NOTEBOOK)
-    assert access_key(real_session("sso", REGION)) == "SSOKEY"
+    assert access_key(open_aws_session("sso", PRICE_REGION)) == "SSOKEY"
     assert [request.url.split("/")[2] for request in sent] == ["portal.sso.us-east-1.amazonaws.com"]
 
 
@@ -199,5 +200,5 @@ def test_broken_helper_is_one_sentence(profile: str, says: str) -> None:
     with pytest.raises(
         CredentialsError, match=f"credential_process of the profile '{profile}' {says}"
     ) as raised:
-        real_session(profile, REGION)
+        open_aws_session(profile, PRICE_REGION)
     assert "SECRET" not in str(raised.value)

@@ -10,11 +10,12 @@ from click.testing import CliRunner, Result
 
 from aurora_lab.cli.main import main
 from aurora_lab.cli.region import aws as commands
+from aurora_lab.course.lesson_source import REAL_AWS
 from aurora_lab.course.places import find_places
-from aurora_lab.course.real_aws.cells import RealAws, RealAwsCells
-from aurora_lab.course.real_aws.plan import lesson_plan, magic_line, read_plan
-from aurora_lab.course.real_aws.session import RealAwsError
-from aurora_lab.course.source import REAL_AWS
+from aurora_lab.course.real_aws.api import RealAws
+from aurora_lab.course.real_aws.cell_magic import RealAwsMagic
+from aurora_lab.course.real_aws.errors import RealAwsError
+from aurora_lab.course.real_aws.plan import magic_arguments, parse_plan, read_notebook_plan
 from support.fake_account import ADA, BOB, FakeAccount, refusal
 from support.lesson_sources import source_of, with_real_aws
 
@@ -23,9 +24,9 @@ pytestmark = pytest.mark.usefixtures("sealed")
 PLAIN, EITHER = "03 | 2 Aurora db.t4g.medium", "05 | 1 Aurora db.t4g.medium | or express"
 
 
-def cells_of(account: FakeAccount, run: Callable[[str], Any]) -> tuple[RealAwsCells, RealAws]:
-    cells, aws = RealAwsCells(run, account.said.append), account.open()
-    cells.allow(aws)
+def cells_of(account: FakeAccount, run: Callable[[str], Any]) -> tuple[RealAwsMagic, RealAws]:
+    cells, aws = RealAwsMagic(run, account.said.append), account.open()
+    cells.enable_account(aws)
     return cells, aws
 
 
@@ -34,7 +35,7 @@ def cells_of(account: FakeAccount, run: Callable[[str], Any]) -> tuple[RealAwsCe
     [("FREE", True), ("PAID", False), ("ResourceNotFoundException", False), ("AccessDenied", None)],
 )
 def test_the_plan_is_asked_of_aws(plan: str, free: bool | None) -> None:
-    assert FakeAccount(plan=plan).open().free_plan is free
+    assert FakeAccount(plan=plan).open().is_free_plan is free
 
 
 def test_a_cell_that_needs_more_makes_nothing_and_says_why() -> None:
@@ -43,7 +44,7 @@ def test_a_cell_that_needs_more_makes_nothing_and_says_why() -> None:
         RealAwsError,
         match=r"^Nothing was created: lesson 03 needs 2 x Aurora db.t4g.medium in a VPC.*free plan",
     ) as raised:
-        cells.cell(PLAIN, "spend()")
+        cells.run_cell(PLAIN, "spend()")
     assert "upgrade the account" in str(raised.value)
 
 
@@ -51,7 +52,7 @@ def test_a_cell_that_can_do_with_less_is_told_so_and_priced() -> None:
     account = FakeAccount(plan="FREE")
     seen: list[bool] = []
     cells, aws = cells_of(account, lambda _source: seen.append(aws.express))
-    cells.cell(EITHER, "spend()")
+    cells.run_cell(EITHER, "spend()")
     assert seen == [True]
     assert (
         "  1 x Aurora serverless with express configuration, up to 4 ACUs: $0.480 an hour" in account.said[1]
@@ -70,27 +71,27 @@ def test_what_aws_does_not_tell_is_learnt_from_its_refusal() -> None:
 
     cells, aws = cells_of(account, run)
     with pytest.raises(RealAwsError, match=r"free plan.*Run this cell again: it then asks for one"):
-        cells.cell(EITHER, "spend()")
-    cells.cell(EITHER, "spend()")
+        cells.run_cell(EITHER, "spend()")
+    cells.run_cell(EITHER, "spend()")
     assert seen == [False, True]
     with pytest.raises(RealAwsError, match="Nothing was created"):
-        cells.cell(PLAIN, "spend()")
+        cells.run_cell(PLAIN, "spend()")
 
 
 @pytest.mark.parametrize("lesson", with_real_aws())
 def test_a_lesson_asks_for_an_express_cluster_where_its_plan_says_that_it_can(lesson: str) -> None:
-    plan = lesson_plan(find_places().lesson(lesson))
+    plan = read_notebook_plan(find_places().notebook_path(lesson))
     assert plan is not None
     code = "".join(cell.source for cell in source_of(lesson).cells if cell.role == REAL_AWS)
-    assert ("WithExpressConfiguration=True" in code) is plan.or_express
-    assert plan.or_express is (lesson == "05")
+    assert ("WithExpressConfiguration=True" in code) is plan.allows_express
+    assert plan.allows_express is (lesson == "05")
 
 
 @pytest.mark.parametrize("line", ["05 | or express", "05 | or express | 1 Aurora db.t4g.medium"])
 def test_a_plan_still_has_to_say_what_it_makes(line: str) -> None:
     with pytest.raises(RealAwsError, match="write it as"):
-        read_plan(line)
-    assert read_plan(magic_line(f"%%real_aws {EITHER}")).or_express
+        parse_plan(line)
+    assert parse_plan(magic_arguments(f"%%real_aws {EITHER}")).allows_express
 
 
 @pytest.fixture

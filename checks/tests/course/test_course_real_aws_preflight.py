@@ -19,12 +19,14 @@ from click.testing import CliRunner, Result
 
 from aurora_lab.cli.main import main
 from aurora_lab.cli.region import aws as commands
+from aurora_lab.course.lesson_source import REAL_AWS
 from aurora_lab.course.real_aws import ledger
-from aurora_lab.course.real_aws.cells import RealAws, RealAwsCells
-from aurora_lab.course.real_aws.permissions import BY_LESSON, required
-from aurora_lab.course.real_aws.plan import CLUSTER
-from aurora_lab.course.real_aws.session import RealAwsError, real_session
-from aurora_lab.course.source import REAL_AWS
+from aurora_lab.course.real_aws.api import RealAws
+from aurora_lab.course.real_aws.cell_magic import RealAwsMagic
+from aurora_lab.course.real_aws.errors import RealAwsError
+from aurora_lab.course.real_aws.permissions import ACTIONS_BY_LESSON, required_actions
+from aurora_lab.course.real_aws.resource_kinds import CLUSTER
+from aurora_lab.course.real_aws.session import open_aws_session
 from support.fake_account import ACCOUNT, ADA, AWAY, BOB, HOME, VPC, FakeAccount, refusal
 from support.lab_surroundings import plain_shell
 from support.lesson_sources import source_of, with_real_aws
@@ -33,7 +35,7 @@ pytestmark = pytest.mark.usefixtures("sealed")
 
 PLAN_05, PLAN_14 = "05 | 1 Aurora db.t4g.medium | or express", "14 | 1 Aurora db.r6g.large"
 SIMULATOR = "iam:SimulatePrincipalPolicy"
-BEYOND_RDS = {action for action in BY_LESSON["14"] if not action.startswith("rds:")}
+BEYOND_RDS = {action for action in ACTIONS_BY_LESSON["14"] if not action.startswith("rds:")}
 """What AmazonRDSFullAccess lacks."""
 PROFILE = "my course"
 TEARDOWN = f"aurora-lab aws teardown 05 --profile '{PROFILE}' --region {HOME}"
@@ -67,7 +69,7 @@ def command(account: FakeAccount, default_account: FakeAccount, monkeypatch: pyt
         chosen = account if session.profile_name == PROFILE else default_account
         settings.pop("regions")
         aws = chosen.open(session=session, **settings)
-        aws._say = say
+        aws._print = say
         return aws
 
     monkeypatch.setattr(commands, "RealAws", open_account)
@@ -75,9 +77,9 @@ def command(account: FakeAccount, default_account: FakeAccount, monkeypatch: pyt
     return lambda *arguments: CliRunner().invoke(main, ["aws", *arguments], prog_name="aurora-lab")
 
 
-def notebook(account: FakeAccount, run: Callable[[str], Any]) -> RealAwsCells:
-    cells = RealAwsCells(run, account.said.append)
-    cells.allow(account.open(session=real_session(PROFILE, HOME)))
+def notebook(account: FakeAccount, run: Callable[[str], Any]) -> RealAwsMagic:
+    cells = RealAwsMagic(run, account.said.append)
+    cells.enable_account(account.open(session=open_aws_session(PROFILE, HOME)))
     return cells
 
 
@@ -85,9 +87,9 @@ def must_not_run(_source: str) -> None:
     pytest.fail("the cell ran")
 
 
-def create_lesson_05(account: FakeAccount) -> RealAwsCells:
+def create_lesson_05(account: FakeAccount) -> RealAwsMagic:
     cells = notebook(account, lambda _source: account.home.cluster("aurora-lab-05", ADA))
-    cells.cell(PLAN_05, "create()")
+    cells.run_cell(PLAN_05, "create()")
     return cells
 
 
@@ -110,12 +112,12 @@ def test_unusable_default_vpc_stops_cells_check_and_plan(
     remedy = f"`{remedy} --profile '{PROFILE}' --region {HOME}`"
     cells = notebook(account, must_not_run)
     with pytest.raises(RealAwsError, match=r"^This cell was not run") as raised:
-        cells.cell(PLAN_05, "create()")
+        cells.run_cell(PLAN_05, "create()")
     assert remedy in str(raised.value)
     assert "billed" not in str(raised.value)
     with pytest.raises(RealAwsError, match="run the first cell"):
         _ = cells.aws.tags  # which the following cells need
-    assert ledger.deployments() == []
+    assert ledger.load_deployments() == []
     for arguments in (("check",), ("plan", "05")):
         result = command(*arguments, "--profile", PROFILE)
         assert (result.exit_code, remedy in result.stderr) == (1, True), result.output
@@ -127,7 +129,7 @@ def test_usable_account_passes(account: FakeAccount, command: Command) -> None:
         result = command(*arguments, "--profile", PROFILE)
         assert (result.exit_code, "Checked: the network" in result.output) == (0, True), result.output
     assert f"`{TEARDOWN}` removes it" in result.output
-    assert ledger.deployments() == []
+    assert ledger.load_deployments() == []
 
 
 def test_express_cluster_needs_no_vpc() -> None:
@@ -143,11 +145,11 @@ def test_vpc_that_may_not_be_described_is_a_warning(account: FakeAccount) -> Non
     assert any(re.match("Not checked: .*default VPC.*DescribeVpcs", line) for line in account.said)
 
 
-@pytest.mark.parametrize("action", required("14"))
+@pytest.mark.parametrize("action", required_actions("14"))
 def test_each_missing_permission_stops_the_cells(action: str, account: FakeAccount) -> None:
     account.denied = {action}
     with pytest.raises(RealAwsError, match=rf"Lesson 14 needs permissions that you lack: {action}\. "):
-        notebook(account, must_not_run).cell(PLAN_14, "create()")
+        notebook(account, must_not_run).run_cell(PLAN_14, "create()")
 
 
 def test_rds_full_access_is_found_lacking_without_the_simulator(
@@ -155,7 +157,7 @@ def test_rds_full_access_is_found_lacking_without_the_simulator(
 ) -> None:
     account.denied = {SIMULATOR, *BEYOND_RDS}
     with pytest.raises(RealAwsError, match=r"rds-data:ExecuteStatement.*GetSecretValue.*RotateSecret"):
-        notebook(account, must_not_run).cell(PLAN_14, "create()")
+        notebook(account, must_not_run).run_cell(PLAN_14, "create()")
     assert command("plan", "14", "--profile", PROFILE).exit_code == 1
     checked = command("check", "--profile", PROFILE)
     assert (checked.exit_code, "Lesson 14 needs permissions" in checked.output) == (0, True), "others can run"
@@ -177,15 +179,15 @@ def test_preflight_can_be_skipped(account: FakeAccount) -> None:
     ran: list[str] = []
     cells = notebook(account, ran.append)
     cells.aws.skip_preflight()
-    cells.cell(PLAN_05, "create()")
-    assert (ran, len(ledger.deployments())) == (["create()"], 1)
+    cells.run_cell(PLAN_05, "create()")
+    assert (ran, len(ledger.load_deployments())) == (["create()"], 1)
 
 
 @pytest.mark.parametrize(("denied", "role"), [(set(), "path/teacher"), ({"iam:GetRole"}, "teacher")])
 def test_simulator_gets_the_role_and_the_cells_resources(denied: set[str], role: str) -> None:
     account = FakeAccount(f"arn:aws:sts::{ACCOUNT}:assumed-role/teacher/ada@example.com")
     account.denied = denied
-    assert account.open().preflight("14").errors == ()
+    assert account.open().run_preflight("14").errors == ()
     model = botocore.session.Session().get_service_model("iam").operation_model("SimulatePrincipalPolicy")
     for request in account.simulated:
         validate_parameters(request, model.input_shape)
@@ -193,7 +195,7 @@ def test_simulator_gets_the_role_and_the_cells_resources(denied: set[str], role:
     resources = {
         action: each["ResourceArns"][0] for each in account.simulated for action in each["ActionNames"]
     }
-    assert set(resources) == set(required("14"))
+    assert set(resources) == set(required_actions("14"))
     assert f":{HOME}:{ACCOUNT}:db:aurora-lab-14-" in resources["rds:DeleteDBInstance"]
     assert ":secret:rds!cluster-" in resources["secretsmanager:GetSecretValue"]
 
@@ -203,7 +205,7 @@ def test_every_rds_call_of_a_lesson_is_checked(lesson: str) -> None:
     code = "".join(cell.source for cell in source_of(lesson).cells if cell.role == REAL_AWS)
     called = set(re.findall(r"\breal\.(\w+)\(", code)) - {"get_waiter"}
     assert "create_db_cluster" in called
-    assert called <= {xform_name(action.partition(":")[2]) for action in required(lesson)}
+    assert called <= {xform_name(action.partition(":")[2]) for action in required_actions(lesson)}
 
 
 @pytest.mark.parametrize("lesson", with_real_aws())
@@ -246,7 +248,7 @@ def test_teardown_as_another_user_of_the_account_keeps_the_record(account: FakeA
 
 
 def test_teardown_of_another_region_keeps_the_record(account: FakeAccount) -> None:
-    ledger.Deployment("05", ACCOUNT, PROFILE, AWAY, ADA).record()
+    ledger.Deployment("05", ACCOUNT, PROFILE, AWAY, ADA).save()
     del account.regions[AWAY]
     with pytest.raises(RealAwsError, match=f"--region {AWAY}`"):
         account.open().remove_everything(yes=True)
@@ -254,7 +256,7 @@ def test_teardown_of_another_region_keeps_the_record(account: FakeAccount) -> No
 
 def test_last_cell_deletes_the_record(account: FakeAccount) -> None:
     create_lesson_05(account).aws.remove_everything(yes=True)
-    assert ledger.deployments() == []
+    assert ledger.load_deployments() == []
 
 
 @pytest.mark.parametrize(
@@ -274,8 +276,8 @@ def test_failed_cell_says_whether_something_is_billed(
         raise error
 
     with pytest.raises(RealAwsError, match=re.escape(TEARDOWN) if billed else "nothing is billed"):
-        notebook(account, run).cell(PLAN_05, "create()")
-    assert bool(ledger.deployments()) is billed
+        notebook(account, run).run_cell(PLAN_05, "create()")
+    assert bool(ledger.load_deployments()) is billed
 
 
 def with_secret(account: FakeAccount, *states: tuple[str, str]) -> RealAws:

@@ -15,11 +15,12 @@ import pytest
 from click.testing import CliRunner
 
 from aurora_lab.cli.main import main
+from aurora_lab.course.lesson_source import REAL_AWS
 from aurora_lab.course.places import find_places
-from aurora_lab.course.real_aws.cells import RealAws, RealAwsCells, in_place_of_aws
-from aurora_lab.course.real_aws.plan import Plan, lesson_plan, magic_line, read_plan
-from aurora_lab.course.real_aws.session import RealAwsError
-from aurora_lab.course.source import REAL_AWS
+from aurora_lab.course.real_aws.api import RealAws, emulated_account
+from aurora_lab.course.real_aws.cell_magic import RealAwsMagic
+from aurora_lab.course.real_aws.errors import RealAwsError
+from aurora_lab.course.real_aws.plan import LessonPlan, magic_arguments, parse_plan, read_notebook_plan
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET
 from support import further
 from support.lesson_sources import source_of, with_real_aws
@@ -50,14 +51,14 @@ def said() -> list[str]:
 @pytest.fixture
 def aws(region: LocalRegion, said: list[str]) -> RealAws:
     """The region as an account, with nothing of another test in it."""
-    account = in_place_of_aws(region.info, say=said.append)
+    account = emulated_account(region.info, say=said.append)
     account.remove_everything(seconds=120, yes=True)
     said.clear()
     return account
 
 
 def begun(aws: RealAws, lesson: str) -> RealAws:
-    aws.begin(Plan(lesson, read_plan("05 | 1 Aurora db.t4g.medium").items))
+    aws.begin(LessonPlan(lesson, parse_plan("05 | 1 Aurora db.t4g.medium").items))
     return aws
 
 
@@ -111,7 +112,7 @@ def make_one_of_each(aws: RealAws, region: LocalRegion, name: str) -> None:
 
 
 def kinds(aws: RealAws, lesson: str | None = None) -> Counter[str]:
-    return Counter(thing.kind.title for thing in aws.leftovers(lesson))
+    return Counter(thing.kind.title for thing in aws.list_my_resources(lesson))
 
 
 class CutShortError(Exception):
@@ -150,7 +151,7 @@ def test_all_of_a_lesson_is_removed_also_when_it_is_cut_short_again_and_again(
     while not rounds or not rounds[-1][-1].startswith("Looked again"):
         rounds.append([])
         # Another program each time, which knows nothing of the earlier ones.
-        again = in_place_of_aws(region.info, say=cut_short_at(2, rounds[-1]))
+        again = emulated_account(region.info, say=cut_short_at(2, rounds[-1]))
         with suppress(CutShortError):
             again.remove_everything("02", seconds=120, yes=True)
     assert len(rounds) > 3
@@ -167,7 +168,7 @@ def test_all_of_a_lesson_is_removed_also_when_it_is_cut_short_again_and_again(
 
 def test_a_global_database_goes_from_both_of_its_regions(region: LocalRegion, said: list[str]) -> None:
     both = (region.info.region, "eu-west-1")
-    aws = begun(in_place_of_aws(region.info, say=said.append, regions=both), "10")
+    aws = begun(emulated_account(region.info, say=said.append, regions=both), "10")
     there = boto3.client("rds", both[1], endpoint_url=region.info.url, **DUMMY)
     name = unique("world")
     make_cluster(aws, name, 1)
@@ -182,9 +183,9 @@ def test_a_global_database_goes_from_both_of_its_regions(region: LocalRegion, sa
         GlobalClusterIdentifier=name,
         Tags=aws.tags,
     )
-    assert {thing.region for thing in aws.leftovers()} == set(both)
+    assert {thing.region for thing in aws.list_my_resources()} == set(both)
     aws.remove_everything(seconds=120, yes=True)
-    assert aws.leftovers() == []
+    assert aws.list_my_resources() == []
     assert (
         there.describe_db_clusters()["DBClusters"]
         == aws.rds.describe_global_clusters()["GlobalClusters"]
@@ -251,27 +252,29 @@ def test_the_cells_of_a_lesson_make_what_they_say_tag_it_and_remove_it(
     monkeypatch.setattr(time, "sleep", lambda seconds: pause(min(seconds, 0.1)))  # AWS takes minutes
     monkeypatch.setattr(socket, "gethostbyname", answers_of_dns(region))
     names: dict[str, Any] = {"lab": SimpleNamespace(aws=aws), "time": time}
-    cells = RealAwsCells(run=lambda source: exec(source, names), say=said.append)
-    cells.allow(aws)
+    cells = RealAwsMagic(run=lambda source: exec(source, names), say=said.append)
+    cells.enable_account(aws)
     asking, *sources = [cell.source for cell in source_of(lesson).cells if cell.role == REAL_AWS]
     assert asking.startswith("# lab.use_real_aws(")
     for source in sources[:-1]:
-        cells.cell(magic_line(source), source.partition("\n")[2])
-    things = [thing for thing in aws.leftovers(lesson) if thing.kind.title in ("DB instance", "DB cluster")]
+        cells.run_cell(magic_arguments(source), source.partition("\n")[2])
+    things = [
+        thing for thing in aws.list_my_resources(lesson) if thing.kind.title in ("DB instance", "DB cluster")
+    ]
     assert all(thing.tags["lesson"] == lesson and thing.tags["expires"] for thing in things)
     made = aws.rds.describe_db_instances()["DBInstances"]
     made = [item for item in made if item["DBInstanceIdentifier"].startswith("aurora-lab-")]
     assert {item["DBInstanceIdentifier"] for item in made} <= {thing.name for thing in things}
-    plan = lesson_plan(PLACES.lesson(lesson))
+    plan = read_notebook_plan(PLACES.notebook_path(lesson))
     assert plan is not None
     assert Counter(map(priced, made)) == Counter(
-        {(item.product, item.size, item.gigabytes): item.count for item in plan.items}
+        {(item.product, item.instance_class, item.gigabytes): item.count for item in plan.items}
     )
     assert not any(item["PubliclyAccessible"] for item in made)
     assert "aws.remove_everything()" in sources[-1]
     for _ in ("shown", "agreed to"):
         assert kinds(aws)
-        cells.cell(magic_line(sources[-1]), sources[-1].partition("\n")[2])
+        cells.run_cell(magic_arguments(sources[-1]), sources[-1].partition("\n")[2])
     assert kinds(aws) == Counter()
 
 

@@ -10,20 +10,20 @@ import pytest
 from botocore.exceptions import EndpointConnectionError
 from botocore.stub import Stubber
 
-from aurora_lab.course.real_aws.account import tag_backups
-from aurora_lab.course.real_aws.plan import (
+from aurora_lab.course.real_aws.backup_tags import enable_backup_tagging
+from aurora_lab.course.real_aws.errors import CredentialsError, RealAwsError
+from aurora_lab.course.real_aws.owners import INVALID_TAG_CHARS, MAX_TAG_VALUE_CHARS, identify_owner
+from aurora_lab.course.real_aws.plan import parse_plan
+from aurora_lab.course.real_aws.resource_kinds import (
     BACKUP,
     CLUSTER,
     CLUSTER_BACKUP,
-    GROUPS,
+    GROUP_KINDS,
     INSTANCE,
-    KINDS,
+    RESOURCE_KINDS,
     SNAPSHOT,
-    Kind,
-    read_plan,
+    ResourceKind,
 )
-from aurora_lab.course.real_aws.session import CredentialsError, RealAwsError
-from aurora_lab.course.real_aws.things import LONGEST, NOT_IN_TAGS, person
 from aurora_lab.emulator.runtime import timeouts
 from support.fake_account import ACCOUNT, ADA, AWAY, BOB, HOME, OFF, FakeAccount, refusal, tags
 
@@ -131,14 +131,16 @@ def test_two_people_who_do_the_same_lesson_have_clusters_of_their_own() -> None:
         aws = FakeAccount(arn).open()
         with pytest.raises(RealAwsError, match="before you have seen its price"):
             _ = aws.name
-        aws.begin(read_plan("05 | 1 Aurora db.t4g.medium"))
+        aws.begin(parse_plan("05 | 1 Aurora db.t4g.medium"))
         names.append(aws.name)
     assert len(set(names)) == 2
     assert all(re.fullmatch(r"aurora-lab-05-[0-9a-f]{6}", name) for name in names)
 
 
 def test_what_somebody_else_has_put_into_your_cluster_is_not_yours(shared: FakeAccount, clock: Clock) -> None:
-    (instance,) = [item for item in shared.home.things[INSTANCE] if item[INSTANCE.name] == "aurora-lab-05-1"]
+    (instance,) = [
+        item for item in shared.home.things[INSTANCE] if item[INSTANCE.id_field] == "aurora-lab-05-1"
+    ]
     instance["TagList"] = tags(BOB)
     with pytest.raises(RealAwsError, match=r"still billed at .*DB cluster aurora-lab-05 in us-east-1"):
         shared.open().remove_everything(yes=True)
@@ -163,17 +165,17 @@ def test_what_somebody_else_has_put_into_your_cluster_is_not_yours(shared: FakeA
     ],
 )
 def test_a_tag_names_one_person(one: str, other: str, same: bool) -> None:
-    assert (person(one) == person(other)) is same
-    for value in (person(one).tag, person(other).tag):
-        assert len(value) <= LONGEST
-        assert not NOT_IN_TAGS.search(value)
+    assert (identify_owner(one) == identify_owner(other)) is same
+    for value in (identify_owner(one).tag, identify_owner(other).tag):
+        assert len(value) <= MAX_TAG_VALUE_CHARS
+        assert not INVALID_TAG_CHARS.search(value)
 
 
 def test_colleagues_who_share_a_role_are_told_apart_by_their_computers() -> None:
     arn = f"{ROLE}/Developer/botocore-session-17"
-    me, colleague = person(arn), person(arn, "bob@elsewhere")
-    assert me == person(f"{ROLE}/Developer/botocore-session-18")
-    assert me.short != colleague.short
+    me, colleague = identify_owner(arn), identify_owner(arn, "bob@elsewhere")
+    assert me == identify_owner(f"{ROLE}/Developer/botocore-session-18")
+    assert me.name_suffix != colleague.name_suffix
     account = FakeAccount(arn)
     account.home.cluster("mine", me.tag)
     account.home.cluster("another", colleague.tag)
@@ -188,9 +190,9 @@ def test_colleagues_who_share_a_role_are_told_apart_by_their_computers() -> None
 def test_a_removal_goes_on_after_the_connection_has_dropped(shared: FakeAccount, clock: Clock) -> None:
     dropped = [EndpointConnectionError(endpoint_url="https://rds") for _ in range(3)]
     aws = shared.open()
-    looked = aws.look()
+    looked = aws.take_inventory()
     shared.home.faults["describe_db_instances"] = [*dropped]
-    aws.remove(looked)
+    aws.remove_resources(looked)
     assert "aurora-lab-05" not in shared.home.names()
     assert clock.pauses[:3] == [30, 60, 120], "each pause is longer than the last"
 
@@ -207,13 +209,15 @@ def test_a_removal_goes_on_after_aws_was_too_busy(
     assert "aurora-lab-05" not in shared.home.names()
 
 
-@pytest.mark.parametrize("kind", KINDS, ids=lambda kind: kind.title)
-def test_one_permission_that_is_missing_does_not_stop_the_rest(shared: FakeAccount, kind: Kind) -> None:
-    shared.home.denied = {kind.describe}
+@pytest.mark.parametrize("kind", RESOURCE_KINDS, ids=lambda kind: kind.title)
+def test_one_permission_that_is_missing_does_not_stop_the_rest(
+    shared: FakeAccount, kind: ResourceKind
+) -> None:
+    shared.home.denied = {kind.describe_operation}
     aws = shared.open()
     if kind in (CLUSTER, INSTANCE):
         with pytest.raises(
-            RealAwsError, match=rf"may be left.*{kind.title}s \({kind.describe}: AccessDenied\)"
+            RealAwsError, match=rf"may be left.*{kind.title}s \({kind.describe_operation}: AccessDenied\)"
         ):
             aws.remove_everything(yes=True)
     else:
@@ -224,7 +228,7 @@ def test_one_permission_that_is_missing_does_not_stop_the_rest(shared: FakeAccou
 
 
 def test_a_region_that_is_closed_to_you_is_named_once(shared: FakeAccount) -> None:
-    shared.away.denied = {kind.describe for kind in KINDS}
+    shared.away.denied = {kind.describe_operation for kind in RESOURCE_KINDS}
     shared.open().remove_everything(yes=True)
     assert [line for line in shared.said if "no access" in line] == [
         f"You have no access to RDS in {AWAY}. If you have ever used it there, ask your administrator."
@@ -234,7 +238,7 @@ def test_a_region_that_is_closed_to_you_is_named_once(shared: FakeAccount) -> No
 def test_every_region_that_was_used_is_found(shared: FakeAccount) -> None:
     shared.away.cluster("second", ADA, "10")
     aws = shared.open()
-    assert {thing.region for thing in aws.leftovers()} == {HOME, AWAY}
+    assert {thing.region for thing in aws.list_my_resources()} == {HOME, AWAY}
     aws.remove_everything(yes=True)
     assert shared.away.names() == set()
     assert shared.said[-1].endswith(f"is left in {HOME} and {AWAY}.")
@@ -242,19 +246,19 @@ def test_every_region_that_was_used_is_found(shared: FakeAccount) -> None:
 
 def test_a_region_without_an_answer_is_named(shared: FakeAccount) -> None:
     shared.away.faults["describe_db_clusters"] = [EndpointConnectionError(endpoint_url="https://rds")]
-    assert any(f"no answer from {AWAY}" in line for line in shared.open().look().sentences())
+    assert any(f"no answer from {AWAY}" in line for line in shared.open().take_inventory().format_lines())
 
 
 def test_a_region_that_is_on_and_refuses_the_keys_is_named(shared: FakeAccount) -> None:
     """It takes no token of STS's global endpoint."""
-    assert shared.open().look().unseen == ()
+    assert shared.open().take_inventory().warnings == ()
     shared.switched_on = [OFF]
-    (sentence,) = shared.open().look().unseen
+    (sentence,) = shared.open().take_inventory().warnings
     assert sentence.startswith(f"Your keys aren't accepted in {OFF}, so something may be left there.")
 
 
 @pytest.mark.parametrize("kind", [CLUSTER_BACKUP, BACKUP], ids=lambda kind: kind.title)
-def test_a_retained_backup_is_found(kind: Kind) -> None:
+def test_a_retained_backup_is_found(kind: ResourceKind) -> None:
     account = FakeAccount()
     whose = {"DBClusterIdentifier": "aurora-lab-05", "DBInstanceIdentifier": "aurora-lab-05-1"}
     account.home.add(kind, "tagged", tags(ADA), AllocatedStorage=10, Status="retained")
@@ -286,7 +290,7 @@ def test_a_backup_gets_the_tags_of_what_it_is_of(
     operation: str, asked: dict[str, str], resource: str
 ) -> None:
     rds = boto3.client("rds", HOME, aws_access_key_id="key", aws_secret_access_key="secret")
-    tag_backups(rds, on_lab=False)
+    enable_backup_tagging(rds, on_lab=False)
     mine = tags(ADA)
     with Stubber(rds) as stub:
         wanted = {**asked, "Tags": mine, "TagSpecifications": [{"ResourceType": resource, "Tags": mine}]}
@@ -299,8 +303,8 @@ def test_a_backup_gets_the_tags_of_what_it_is_of(
 
 def test_what_aws_refuses_for_good_is_left_with_its_price_and_the_rest_goes(shared: FakeAccount) -> None:
     shared.home.add(SNAPSHOT, "kept", tags(ADA), AllocatedStorage=100)
-    shared.home.add(GROUPS[0], "group", tags(ADA))
-    shared.home.denied = {SNAPSHOT.delete}
+    shared.home.add(GROUP_KINDS[0], "group", tags(ADA))
+    shared.home.denied = {SNAPSHOT.delete_operation}
     with pytest.raises(
         RealAwsError, match=r"still billed at up to \$0\.01 an hour .*: DB snapshot kept"
     ) as raised:
@@ -311,7 +315,7 @@ def test_what_aws_refuses_for_good_is_left_with_its_price_and_the_rest_goes(shar
 
 def test_the_last_instance_goes_though_its_cluster_is_protected(shared: FakeAccount) -> None:
     shared.home.things[CLUSTER][0]["DeletionProtection"] = True
-    shared.home.denied = {CLUSTER.protected}
+    shared.home.denied = {CLUSTER.modify_operation}
     with pytest.raises(RealAwsError, match=r"still billed at .*DB cluster aurora-lab-05"):
         shared.open().remove_everything(yes=True)
     assert "aurora-lab-05-1" not in shared.home.names()

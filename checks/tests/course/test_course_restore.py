@@ -8,26 +8,26 @@ from typing import Any
 import pytest
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.answers import Block, CodeCell, changed_cells, restore
+from aurora_lab.course.answers import CodeCell, ExerciseBlock, changed_given_cells, merge_answers
 from aurora_lab.course.places import find_places
 from aurora_lab.grader.borrowed import borrow
 
 
 def cell(role: str, exercise: str, source: str, name: str = "") -> Any:
     name = name or f"{role}-{exercise.replace('.', '-')}"
-    made = notebooks.code(source, name)
+    made = notebooks.new_code_cell(source, name)
     made.metadata["aurora_lab"] = {"role": role, "id": name, **({"exercise": exercise} if exercise else {})}
     return made
 
 
 def lesson() -> Any:
-    made = notebooks.new()
+    made = notebooks.new_notebook()
     made.cells = [
         cell("given", "", "setup", "cell-1"),
         cell("prediction", "99.1", "choice 1"),
         cell("answer", "99.1", "stub 1"),
         cell("check", "99.1", "check 1"),
-        notebooks.prose("Words.\n\n## 2 · The second part", "words"),
+        notebooks.new_markdown_cell("Words.\n\n## 2 · The second part", "words"),
         cell("given", "", "look", "cell-2"),
         cell("answer", "99.2", "stub 2"),
         cell("given", "", "between", "cell-3"),
@@ -43,9 +43,11 @@ def answered() -> Any:
     return made
 
 
-def run_order(blocks: list[Block]) -> list[str]:
+def run_order(blocks: list[ExerciseBlock]) -> list[str]:
     return [
-        item.source for block in blocks for item in [*block.before, *block.answer, *block.after, *block.below]
+        item.source
+        for block in blocks
+        for item in [*block.before_answer, *block.answer, *block.after_answer, *block.below_check]
     ]
 
 
@@ -53,7 +55,7 @@ WANTED = ["setup", "choice 1", "mine 1", "check 1", "look", "mine 2", "between",
 
 
 def test_an_honest_submission_is_run_as_it_is() -> None:
-    blocks = restore(answered(), lesson())
+    blocks = merge_answers(answered(), lesson())
     assert run_order(blocks) == WANTED
     assert [block.exercise for block in blocks] == ["99.1", "99.2", ""]
 
@@ -90,7 +92,7 @@ def _rename(nb: Any) -> None:
 def test_given_cells_and_checks_are_ours_whatever_became_of_them(spoil: Any) -> None:
     theirs = answered()
     spoil(theirs)
-    assert run_order(restore(theirs, lesson())) == WANTED
+    assert run_order(merge_answers(theirs, lesson())) == WANTED
 
 
 def sources(cells: list[CodeCell]) -> list[str]:
@@ -107,20 +109,20 @@ def test_cells_that_a_learner_added_belong_to_their_stretch() -> None:
         4: "below 1",
         3: "more of 1",
     }.items():
-        theirs.cells.insert(place, notebooks.code(source, f"own-{place}"))
-    first, second, _ = restore(theirs, lesson())
+        theirs.cells.insert(place, notebooks.new_code_cell(source, f"own-{place}"))
+    first, second, _ = merge_answers(theirs, lesson())
     assert sources(first.answer) == ["mine 1", "more of 1"]
-    assert sources(first.below) == sources(first.again) == ["below 1"]
+    assert sources(first.below_check) == sources(first.retry_cells) == ["below 1"]
     assert sources(second.answer) == ["before 2", "mine 2", "more of 2"]
-    assert sources(second.below) == ["late", "last"]
-    assert sources(second.again) == ["more of 2", "late", "last"]
+    assert sources(second.below_check) == ["late", "last"]
+    assert sources(second.retry_cells) == ["more of 2", "late", "last"]
 
 
 def test_without_the_prose_a_cell_between_two_exercises_may_answer_either() -> None:
     theirs = answered()
-    theirs.cells[4] = notebooks.code("whose?", "own")
-    first, second, _ = restore(theirs, lesson())
-    assert (sources(first.below), sources(first.again)) == ([], ["whose?"])
+    theirs.cells[4] = notebooks.new_code_cell("whose?", "own")
+    first, second, _ = merge_answers(theirs, lesson())
+    assert (sources(first.below_check), sources(first.retry_cells)) == ([], ["whose?"])
     assert sources(second.answer) == ["whose?", "mine 2"]
 
 
@@ -129,16 +131,18 @@ PLACES = find_places()
 
 def with_cells(number: str, added: dict[str, list[str]]) -> tuple[Any, Any]:
     """A lesson with new cells below the last one that has some words; and the lesson as it was."""
-    handed_out = notebooks.read(PLACES.lesson(number))
+    handed_out = notebooks.read(PLACES.notebook_path(number))
     theirs = copy.deepcopy(handed_out)
     for words, cells in added.items():
         place = max(place for place, item in enumerate(theirs.cells) if words in item.source) + 1
-        theirs.cells[place:place] = [notebooks.code(text, f"own-{place}-{n}") for n, text in enumerate(cells)]
+        theirs.cells[place:place] = [
+            notebooks.new_code_cell(text, f"own-{place}-{n}") for n, text in enumerate(cells)
+        ]
     return theirs, handed_out
 
 
-def blocks_of(theirs: Any, handed_out: Any) -> dict[str, Block]:
-    blocks = restore(theirs, handed_out)
+def blocks_of(theirs: Any, handed_out: Any) -> dict[str, ExerciseBlock]:
+    blocks = merge_answers(theirs, handed_out)
     borrow(blocks, [item.source for item in theirs.cells if item.cell_type == "code"])
     return {block.exercise: block for block in blocks}
 
@@ -146,7 +150,7 @@ def blocks_of(theirs: Any, handed_out: Any) -> dict[str, Block]:
 def test_a_cell_between_two_exercises_runs_before_the_next_experiment() -> None:
     """After it, this one would replace the incident that 16.2 is about."""
     blocks = blocks_of(*with_cells("16", {"# before and after": ["pizza.incident(1, seed=3)"]}))
-    before = [source.partition("\n")[0] for source in sources(blocks["16.2"].before)]
+    before = [source.partition("\n")[0] for source in sources(blocks["16.2"].before_answer)]
     assert before.index("pizza.incident(1, seed=3)") < before.index("pizza.incident(2, seed=16)")
     assert len(blocks["16.2"].answer) == 1
 
@@ -166,8 +170,8 @@ def test_a_copy_of_a_given_cell_starts_the_experiment_over() -> None:
 @pytest.mark.parametrize("cells", [["version = 1", 'lab.check("00.1")'], ["version = 1\nlab.check('00.1')"]])
 def test_a_cell_further_down_may_mend_the_exercise_that_it_checks(cells: list[str]) -> None:
     blocks = blocks_of(*with_cells("00", {"## 4 · Write something": cells}))
-    assert sources(blocks["00.1"].again) == cells[:1]
-    assert cells[0] in sources(blocks["00.4"].before)
+    assert sources(blocks["00.1"].retry_cells) == cells[:1]
+    assert cells[0] in sources(blocks["00.4"].before_answer)
 
 
 def test_an_answer_in_the_cell_of_its_check_is_tried() -> None:
@@ -175,7 +179,10 @@ def test_an_answer_in_the_cell_of_its_check_is_tried() -> None:
     check = next(item for item in theirs.cells if item.id == "check-00-1")
     check.source = f"version = 1\n{check.source}"
     block = blocks_of(theirs, handed_out)["00.1"]
-    assert (sources(block.again), sources(block.after)) == ([check.source], ['lab.check("00.1")'])
+    assert (sources(block.retry_cells), sources(block.after_answer)) == (
+        [check.source],
+        ['lab.check("00.1")'],
+    )
 
 
 def test_an_answer_gets_the_definitions_that_it_lacks_and_nothing_else() -> None:
@@ -190,7 +197,7 @@ def newest(found):
     theirs, handed_out = with_cells("00", added)
     first = next(item for item in theirs.cells if item.cell_type == "code")
     first.source += "\nimport math"
-    borrowed = blocks_of(theirs, handed_out)["00.1"].before[-1].source
+    borrowed = blocks_of(theirs, handed_out)["00.1"].before_answer[-1].source
     defined: dict[str, Any] = {}
     exec(borrowed, defined)
     assert defined.keys() - {"__builtins__"} == {"json", "re", "math", "DOT", "newest"}
@@ -198,7 +205,7 @@ def newest(found):
     solved = {"DOT": "the solution's"}
     exec(borrowed, solved)
     assert solved["DOT"] == "the solution's"
-    assert changed_cells(theirs, handed_out) == {first.source.removesuffix("\nimport math"): "00.1"}
+    assert changed_given_cells(theirs, handed_out) == {first.source.removesuffix("\nimport math"): "00.1"}
 
 
 @pytest.mark.parametrize(
@@ -209,17 +216,17 @@ def test_code_that_python_cannot_read_is_left_to_the_kernel(source: str) -> None
         *with_cells("00", {"version = ...": [source, "lacking"], "## One more": [f"z = {source}"]})
     )
     assert sources(blocks["00.1"].answer)[1:] == [source, "lacking"]
-    assert {item.role for item in blocks["00.1"].before} == {"given", "prediction"}
+    assert {item.role for item in blocks["00.1"].before_answer} == {"given", "prediction"}
 
 
-@pytest.mark.parametrize("number", PLACES.numbers())
+@pytest.mark.parametrize("number", PLACES.lesson_numbers())
 def test_a_lesson_that_is_solved_in_its_cells_runs_as_it_stands(number: str) -> None:
-    handed_out = notebooks.read(PLACES.lesson(number))
-    for theirs in (handed_out, notebooks.read(PLACES.source(number).with_suffix(".ipynb"))):
+    handed_out = notebooks.read(PLACES.notebook_path(number))
+    for theirs in (handed_out, notebooks.read(PLACES.source_path(number).with_suffix(".ipynb"))):
         blocks = list(blocks_of(theirs, handed_out).values())
         assert run_order(blocks) == [item.source for item in theirs.cells if item.cell_type == "code"]
-        assert not any(block.again for block in blocks)
-        assert not changed_cells(theirs, handed_out)
+        assert not any(block.retry_cells for block in blocks)
+        assert not changed_given_cells(theirs, handed_out)
 
 
 def test_a_split_answer_is_run_in_order() -> None:
@@ -227,22 +234,22 @@ def test_a_split_answer_is_run_in_order() -> None:
     second = copy.deepcopy(theirs.cells[2])
     theirs.cells[2].source, second.source = "half 1", "half 2"
     theirs.cells.insert(3, second)
-    assert [item.source for item in restore(theirs, lesson())[0].answer] == ["half 1", "half 2"]
+    assert [item.source for item in merge_answers(theirs, lesson())[0].answer] == ["half 1", "half 2"]
 
 
 def test_an_answer_that_was_deleted_is_no_answer() -> None:
     theirs = answered()
     del theirs.cells[2]
-    assert restore(theirs, lesson())[0].answer == []
+    assert merge_answers(theirs, lesson())[0].answer == []
 
 
 def test_an_answer_whose_mark_was_changed_is_still_run_where_it_stands() -> None:
     theirs = answered()
     theirs.cells[2].metadata["aurora_lab"]["exercise"] = "99.2"
-    assert [item.source for item in restore(theirs, lesson())[0].answer] == ["mine 1"]
+    assert [item.source for item in merge_answers(theirs, lesson())[0].answer] == ["mine 1"]
 
 
 def test_an_empty_notebook_is_run_as_the_bare_lesson() -> None:
-    assert run_order(restore(notebooks.new(), lesson())) == [
+    assert run_order(merge_answers(notebooks.new_notebook(), lesson())) == [
         "setup", "check 1", "look", "between", "check 2", "the end",
     ]  # fmt: skip

@@ -12,8 +12,8 @@ import pytest
 from IPython.core.inputtransformer2 import TransformerManager
 
 from aurora_lab.course import resume
+from aurora_lab.course.lesson_record import LessonRecord
 from aurora_lab.course.places import CourseError, find_places
-from aurora_lab.course.progress import LessonRecord
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.controlplane.home import Home
 
@@ -31,7 +31,7 @@ class Looking:
 
 @pytest.fixture
 def shell(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Any:
-    """A notebook's IPython, as far as `resume` knows it; its AWS clients only look."""
+    """A notebook's IPython, as far as `resume_lesson` knows it; its AWS clients only look."""
 
     def start(*_: object, **__: object) -> None:
         raise RegionError("There is no region in this test.")
@@ -45,11 +45,11 @@ def shell(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Any:
     return SimpleNamespace(user_ns={}, transform_cell=TRANSFORM)
 
 
-@pytest.mark.parametrize("lesson", find_places().numbers())
+@pytest.mark.parametrize("lesson", find_places().lesson_numbers())
 def test_every_lesson_can_be_resumed_at_its_end(lesson: str, shell: Any, tmp_path: Path) -> None:
     home = Home(tmp_path)
-    LessonRecord(home, lesson).passed(f"{lesson}.9")
-    card = resume.resume(home, lesson, shell)
+    LessonRecord(home, lesson).record_pass(f"{lesson}.9")
+    card = resume.resume_lesson(home, lesson, shell)
     assert "definitions back" in card.title
     assert {"boto3", "lab"} <= set(shell.user_ns)
 
@@ -58,22 +58,22 @@ def test_of_two_open_notebooks_each_resumes_its_own_lesson(
     shell: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     home = Home(tmp_path)
-    LessonRecord(home, "09").answer("09.1", {"minutes": 10})
-    LessonRecord(home, "10").answer("10.5", {"lost": {}})
+    LessonRecord(home, "09").record_evidence("09.1", {"minutes": 10})
+    LessonRecord(home, "10").record_evidence("10.5", {"lost": {}})
     monkeypatch.setitem(os.environ, "JPY_SESSION_NAME", "/somewhere/09_the_cost_model.ipynb")
-    assert resume.resume(home, "", shell).title.startswith("Lesson 09")
+    assert resume.resume_lesson(home, "", shell).title.startswith("Lesson 09")
     assert shell.user_ns["minutes"] == 10
     monkeypatch.setitem(os.environ, "JPY_SESSION_NAME", "/somewhere/notes.ipynb")
-    assert resume.resume(home, "", shell).title.startswith("Lesson 10")
+    assert resume.resume_lesson(home, "", shell).title.startswith("Lesson 10")
 
 
 def test_it_knows_the_lesson_and_the_learners_own_answers(shell: Any, tmp_path: Path) -> None:
     home = Home(tmp_path)
     with pytest.raises(CourseError, match=r'lab\.resume\("05"\)'):
-        resume.resume(home, "", shell)
+        resume.resume_lesson(home, "", shell)
     evidence = {"longest": 1.5, "never": None, "stored": {"601": True}}
-    LessonRecord(home, "08").answer("08.3", evidence)
-    card = resume.resume(home, "", shell)
+    LessonRecord(home, "08").record_evidence("08.3", evidence)
+    card = resume.resume_lesson(home, "", shell)
     assert card.title.startswith("Lesson 08")
     assert shell.user_ns["stored"] == {601: True}
     assert "`planned`" not in str(card), "the learner's own"
@@ -89,10 +89,10 @@ def test_a_value_from_a_function_that_only_looks_is_known_again(shell: Any, tmp_
     shop = {"identifier": "x", "tags": {"Name": "tickets"}, "status": "ACTIVE", "endpoint": "x.example"}
     client = SimpleNamespace(list_clusters=lambda: {"clusters": [shop]}, get_cluster=lambda **_: shop)
     home = Home(tmp_path)
-    LessonRecord(home, "11").passed("11.5")
+    LessonRecord(home, "11").record_pass("11.5")
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("boto3.client", lambda *_, **__: client)
-        resume.resume(home, "11", shell)
+        resume.resume_lesson(home, "11", shell)
     assert shell.user_ns["HOST"] == "x.example"
 
 
@@ -111,8 +111,8 @@ lab.fault("instance", "x")
 def take(n):
     lab.fault("instance", n)
 """
-    kept = [each for each in resume.ast.parse(source).body if resume._defines(each)]
-    assert [sorted(resume.names(each)) for each in kept] == [
+    kept = [each for each in resume.ast.parse(source).body if resume._is_safe_definition(each)]
+    assert [sorted(resume.assigned_names(each)) for each in kept] == [
         ["os"],
         ["rds"],
         [],

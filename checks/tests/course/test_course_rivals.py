@@ -11,8 +11,8 @@ from typing import Any
 import psycopg
 import pytest
 
-from aurora_lab.course.scenarios.lesson_11 import NoEndError, Rehearsal, Sale
-from aurora_lab.course.source import solution
+from aurora_lab.course.lesson_source import find_solution
+from aurora_lab.course.scenarios.lesson_11 import ConflictTrials, EndlessRetryError, Sale
 from support.lesson_sources import source_of
 from support.local_region import LocalRegion, local_region
 
@@ -67,14 +67,14 @@ class Shop:
         return self._region.connect(self._host, user="admin", password=token, autocommit=autocommit)
 
     @contextmanager
-    def rehearsal(self, answer: str) -> Iterator[Rehearsal]:
+    def rehearsal(self, answer: str) -> Iterator[ConflictTrials]:
         """With the `sell` of an answer, in an empty hall."""
         with self.connect(autocommit=True) as session:
             session.execute("delete from payment")
             session.execute("update seat set buyer = null")
         exec(answer, self.notebook)
         sale: Sale = self.notebook["sale"]
-        with closing(Rehearsal(self.notebook["sell"], sale, self.connect)) as found:
+        with closing(ConflictTrials(self.notebook["sell"], sale, self.connect)) as found:
             yield found
 
 
@@ -87,11 +87,11 @@ def shop() -> Iterator[Shop]:
 @pytest.mark.ci("200 rivals", unless=("solutions/11", "aurora_lab/course/scenarios/lesson_11.py"))
 def test_the_solution_sells_two_hundred_times(shop: Shop) -> None:
     wrong = {}
-    with shop.rehearsal(solution(source_of("11"), "11.3")) as rehearsal:
+    with shop.rehearsal(find_solution(source_of("11"), "11.3")) as rehearsal:
         for seed in range(1, 201):
-            wrong[seed] = rehearsal.once(seed)
-            rehearsal.forget(seed)
-        assert not rehearsal.hides_errors()
+            wrong[seed] = rehearsal.run_trial(seed)
+            rehearsal.undo_trial(seed)
+        assert not rehearsal.retries_permanent_errors()
     assert wrong == dict.fromkeys(range(1, 201), "")
 
 
@@ -108,12 +108,12 @@ def test_the_solution_sells_two_hundred_times(shop: Shop) -> None:
 )
 def test_the_seed_shows_why_an_answer_fails(shop: Shop, answer: str, seed: int) -> None:
     with shop.rehearsal(answer) as rehearsal:
-        assert [rehearsal.once(earlier) for earlier in range(1, seed)] == [""] * (seed - 1)
-        assert "has paid 0 times, and has 0 seats" in rehearsal.once(seed)
-        assert rehearsal.told.count("A rival bought the same seat, and committed first.") == seed
+        assert [rehearsal.run_trial(earlier) for earlier in range(1, seed)] == [""] * (seed - 1)
+        assert "has paid 0 times, and has 0 seats" in rehearsal.run_trial(seed)
+        assert rehearsal.steps.count("A rival bought the same seat, and committed first.") == seed
 
 
 def test_a_sale_that_never_ends_is_ended(shop: Shop) -> None:
     answer = LOOP.format(loop="while True", then="session.commit()")
-    with shop.rehearsal(answer) as rehearsal, pytest.raises(NoEndError, match="Is a `return` missing"):
-        rehearsal.once(1)
+    with shop.rehearsal(answer) as rehearsal, pytest.raises(EndlessRetryError, match="Is a `return` missing"):
+        rehearsal.run_trial(1)

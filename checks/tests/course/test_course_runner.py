@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.course.plaintext import INTERRUPT_SECONDS, Runner
+from aurora_lab.course.kernel_runner import INTERRUPT_TIMEOUT_SECONDS, KernelRunner
 from support.own_clock import Clock
 
 
@@ -47,8 +47,8 @@ def test_an_interrupted_cell_is_left_after_a_while(
 ) -> None:
     clock, said = Clock(monkeypatch), list[str]()
     clock.wanting = wanting
-    runner = Runner(tmp_path, {}, "05", said.append)
+    runner = KernelRunner(tmp_path, {}, "05", said.append)
     runner._kernel = runner._client = DeafKernel(clock)
     assert not runner.run("while True: print('still here')")
-    assert clock.now == INTERRUPT_SECONDS * wanting
+    assert clock.now == INTERRUPT_TIMEOUT_SECONDS * wanting
     assert said[-1] == "\nInterrupted.\n"

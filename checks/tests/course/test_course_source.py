@@ -6,7 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.course.source import SourceError, has_solution, only_solution, read_source, without_solution
+from aurora_lab.course.lesson_source import (
+    SourceError,
+    has_solution,
+    read_source,
+    strip_solution,
+    strip_solution_markers,
+)
 
 FRONT = """# ---
 # jupyter:
@@ -54,8 +60,8 @@ def source_file(folder: Path, text: str) -> Path:
 
 def test_cells_have_roles_exercises_and_ids(tmp_path: Path) -> None:
     source = read_source(source_file(tmp_path, FRONT + CELLS))
-    assert source.front.title == "A lesson"
-    assert source.front.objectives == ("see it",)
+    assert source.front_matter.title == "A lesson"
+    assert source.front_matter.objectives == ("see it",)
     assert [(cell.kind, cell.role, cell.exercise) for cell in source.cells] == [
         ("markdown", "given", ""),
         ("code", "given", ""),
@@ -103,8 +109,8 @@ def test_a_wrong_source_is_named(tmp_path: Path, text: str, why: str) -> None:
 def test_taking_the_solution_out_keeps_what_is_around_it() -> None:
     cell = "a = 1\n  ### BEGIN SOLUTION\n  b = 2\n  ### END SOLUTION\nc = 3"
     assert has_solution(cell)
-    assert without_solution(cell) == "a = 1\n  # Your answer goes here.\nc = 3"
-    assert only_solution(cell) == "a = 1\n  b = 2\nc = 3"
+    assert strip_solution(cell) == "a = 1\n  # Your answer goes here.\nc = 3"
+    assert strip_solution_markers(cell) == "a = 1\n  b = 2\nc = 3"
 
 
 @pytest.mark.parametrize(
@@ -121,4 +127,4 @@ def test_taking_the_solution_out_keeps_what_is_around_it() -> None:
 )
 def test_the_line_for_the_answer_stands_above_what_is_changed(before: str, solved: str, shown: str) -> None:
     cell = f"{before}\n### BEGIN SOLUTION\n{solved}\n### END SOLUTION\nprint(x)"
-    assert without_solution(cell) == shown.replace("HERE", "# Your answer goes here.") + "\nprint(x)"
+    assert strip_solution(cell) == shown.replace("HERE", "# Your answer goes here.") + "\nprint(x)"

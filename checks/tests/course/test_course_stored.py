@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from aurora_lab.course.views.stored_map import WIDGET_VIEW, before_save
+from aurora_lab.course.views.stored_map import WIDGET_VIEW_MIME_TYPE, before_save
 
 
 def notebook(**data: Any) -> dict[str, Any]:
@@ -14,15 +14,17 @@ def notebook(**data: Any) -> dict[str, Any]:
 
 
 def test_a_map_is_stored_as_its_picture() -> None:
-    content = notebook(**{WIDGET_VIEW: {"model_id": "x"}, "text/html": "<img>", "text/plain": "map"})
+    content = notebook(
+        **{WIDGET_VIEW_MIME_TYPE: {"model_id": "x"}, "text/html": "<img>", "text/plain": "map"}
+    )
     before_save(model={"type": "notebook", "content": content}, path="x.ipynb", contents_manager=None)
     assert content["cells"][0]["outputs"][0]["data"] == {"text/html": "<img>", "text/plain": "map"}
     assert content["metadata"] == {"kernelspec": {"name": "python3"}}
 
 
 def test_what_has_no_other_form_and_other_files_stay() -> None:
-    content = notebook(**{WIDGET_VIEW: {"model_id": "x"}, "text/plain": "A()"})
+    content = notebook(**{WIDGET_VIEW_MIME_TYPE: {"model_id": "x"}, "text/plain": "A()"})
     before_save({"type": "notebook", "content": content})
-    assert WIDGET_VIEW in content["cells"][0]["outputs"][0]["data"]
+    assert WIDGET_VIEW_MIME_TYPE in content["cells"][0]["outputs"][0]["data"]
     for model in ({"type": "file", "content": "text"}, {"type": "directory", "content": None}):
         before_save(dict(model))

@@ -18,11 +18,11 @@ import psycopg
 import pytest
 
 from aurora_lab.course.lab import Lab
-from aurora_lab.course.scenarios import trials
+from aurora_lab.course.lesson_source import find_solution
+from aurora_lab.course.scenarios import random_cuts, trials
 from aurora_lab.course.scenarios.all import ExperimentCluster
-from aurora_lab.course.scenarios.own_drill import LearnersCluster, send_through
-from aurora_lab.course.scenarios.replays import replay
-from aurora_lab.course.source import solution
+from aurora_lab.course.scenarios.drill_runner import NotebookCluster, run_cell_drill
+from aurora_lab.course.scenarios.replays import replay_trial
 from aurora_lab.testing.cluster import Login
 from aurora_lab.testing.cut_relay import UNSENT, UNTOLD
 from support import further
@@ -76,14 +76,14 @@ def cluster(region: LocalRegion, name: str, monkeypatch: pytest.MonkeyPatch) -> 
 @pytest.fixture
 def hurried(monkeypatch: pytest.MonkeyPatch) -> None:
     """A function that is stuck is given up soon."""
-    monkeypatch.setattr(trials, "CALL_SECONDS", 2.0)
+    monkeypatch.setattr(trials, "MAX_CALL_SECONDS", 2.0)
 
 
 @pytest.fixture
 def patient(monkeypatch: pytest.MonkeyPatch) -> None:
     """Nobody waits here, and the machine may be busy."""
-    monkeypatch.setattr(trials, "TRIALS_SECONDS", 240.0)
-    monkeypatch.setattr(trials, "ALL_SECONDS", 240.0)
+    monkeypatch.setattr(trials, "MAX_TRIALS_SECONDS", 240.0)
+    monkeypatch.setattr(random_cuts, "MAX_CUTS_SECONDS", 240.0)
 
 
 ONE_KEY = """
@@ -146,7 +146,7 @@ Attempt = Callable[[ExperimentCluster, str, range], None]
 def test_a_solution_holds_two_hundred_times(
     exercise: str, attempt: Attempt, cluster: ExperimentCluster, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    attempt(cluster, solution(source_of(exercise[:2]), exercise), range(1, 201))
+    attempt(cluster, find_solution(source_of(exercise[:2]), exercise), range(1, 201))
     assert "\r200 of 200 held.\n" in capsys.readouterr().out
 
 
@@ -190,7 +190,7 @@ def test_the_seed_shows_why_an_answer_fails(
     told = capsys.readouterr().out
     assert f"Seed {seed} failed: {SUMMARIES[seed]}, and {why}" in told
     assert f"Replay it: lab.replay({seed})" in told
-    replay(seed)
+    replay_trial(seed)
     assert CAUSES[seed] in capsys.readouterr().out
 
 
@@ -201,9 +201,9 @@ def sent_through(
     cluster.ask("drop database if exists drill with (force)")
     cluster.ask("create database drill")
     hasty = program.replace("sleep(0.1)", "sleep(0.01)").replace("sleep(0.02)", "sleep(0.002)")
-    its_own = LearnersCluster(region.home, cluster.name, Login(MASTER, PASSWORD, "drill"))
-    found = send_through(hasty, its_own, (), seeds)
-    return found.came_through if found else {}
+    its_own = NotebookCluster(region.home, cluster.name, Login(MASTER, PASSWORD, "drill"))
+    found = run_cell_drill(hasty, its_own, (), seeds)
+    return found.passed_by_seed if found else {}
 
 
 def program(change: tuple[str, str] = ("", "")) -> str:

@@ -8,7 +8,13 @@ import psycopg
 import pytest
 
 from aurora_lab.course import waiting
-from aurora_lab.course.waiting import StillWaitingError, insist, left_after, signs_of, wait_while
+from aurora_lab.course.waiting import (
+    StillWaitingError,
+    cluster_progress_probe,
+    poll_while_pending,
+    query_with_retry,
+    wait_while,
+)
 from support.own_clock import Clock
 
 
@@ -20,7 +26,10 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
 def test_a_wait_that_gets_on_takes_as_long_as_it_takes(
     clock: Clock, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert left_after(lambda: f"{300 - clock.now // 4:g} are left." if clock.now < 1200 else "", 10) == ""
+    assert (
+        poll_while_pending(lambda: f"{300 - clock.now // 4:g} are left." if clock.now < 1200 else "", 10)
+        == ""
+    )
     assert clock.now == 1200
     assert capsys.readouterr().out.startswith("Waiting: 299 are left.\nWaiting: 298 are left.\n")
 
@@ -33,7 +42,7 @@ def test_a_standstill_is_named_and_how_to_go_on(clock: Clock, capsys: pytest.Cap
 
 
 def test_a_sign_shows_what_the_sentence_does_not(clock: Clock) -> None:
-    assert left_after(lambda: "Not yet.", 10, lambda: min(clock.now, 100) // 5) == "Not yet."
+    assert poll_while_pending(lambda: "Not yet.", 10, lambda: min(clock.now, 100) // 5) == "Not yet."
     assert 100 <= clock.now <= 115
 
 
@@ -47,10 +56,10 @@ def test_who_insists_gets_an_answer_or_the_last_error(clock: Clock, monkeypatch:
         return session
 
     monkeypatch.setattr(psycopg, "connect", connect)
-    assert insist(lambda: {"host": "shop"}, "select now()", (), 10) == [(7,)]
+    assert query_with_retry(lambda: {"host": "shop"}, "select now()", (), 10) == [(7,)]
     clock.now = 0
     with pytest.raises(psycopg.OperationalError, match="refused at 3"):
-        insist(lambda: {"host": "shop"}, "select now()", (), 3)
+        query_with_retry(lambda: {"host": "shop"}, "select now()", (), 3)
 
 
 class Rds:
@@ -70,7 +79,7 @@ class Rds:
 
 def test_a_cluster_moves_with_its_status_and_with_new_events() -> None:
     rds = Rds()
-    look = signs_of(rds, "shop")
+    look = cluster_progress_probe(rds, "shop")
     seen = {look()}
     rds.status = "failing-over"
     seen.add(look())

@@ -7,8 +7,8 @@ import re
 import pytest
 from playwright.sync_api import Locator, expect
 
+from aurora_lab.course.lesson_source import LEARNER_ROLES, read_source, strip_solution_markers
 from aurora_lab.course.places import find_places
-from aurora_lab.course.source import LEARNERS, only_solution, read_source
 from support.browser_session import browser_page, chromium, opened_lab, run, says
 
 pytestmark = [pytest.mark.ci("lessons in a browser"), pytest.mark.browser, pytest.mark.timeout(600)]
@@ -22,7 +22,7 @@ LEADS = re.compile(r"the writer endpoint leads to ([\w-]+)")
 
 def test_lesson_01_is_walked_from_its_first_cell_to_its_last() -> None:
     chromium()
-    source = read_source(find_places().source("01"))
+    source = read_source(find_places().source_path("01"))
     cells = [cell for cell in source.cells if cell.kind == "code"]
     places = {(cell.role, cell.exercise): number for number, cell in enumerate(cells) if cell.exercise}
     with opened_lab("01") as address, browser_page(address) as page:
@@ -38,7 +38,7 @@ def test_lesson_01_is_walked_from_its_first_cell_to_its_last() -> None:
             which = shown.nth(number)
             if number == places["answer", "01.7"]:
                 writers.append(_writer(early))
-            run(page, which, only_solution(cell.source) if cell.role in LEARNERS else None)
+            run(page, which, strip_solution_markers(cell.source) if cell.role in LEARNER_ROLES else None)
             expect(which.locator(".jp-InputPrompt")).to_have_text(DONE)
             if cell.role == "check":
                 says(which, f"{cell.exercise}", "passed", "You predicted that.")

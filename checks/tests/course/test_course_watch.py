@@ -12,10 +12,10 @@ import pexpect  # type: ignore[import-untyped]
 import pytest
 
 from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.lesson_source import find_solution
 from aurora_lab.course.places import find_places
 from aurora_lab.course.plaintext import replace_answer
-from aurora_lab.course.progress import Progress
-from aurora_lab.course.source import solution
+from aurora_lab.course.progress import ProgressLog
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home
 from support.lesson_sources import source_of
@@ -23,7 +23,7 @@ from support.local_region import short_folder
 
 SECONDS = 90
 PLACES = find_places()
-LESSON = load_lesson(PLACES.check_file("05"))
+LESSON = load_lesson(PLACES.checks_path("05"))
 
 pytestmark = [
     pytest.mark.timeout(600),
@@ -117,7 +117,7 @@ def test_a_learner_works_through_the_whole_lesson(learner: Learner) -> None:
     learner.answers("05.1", f"{wrong.undo}\n")
     learner.sees("Checking 05.1", "not yet")
     for exercise in LESSON.exercises.values():
-        learner.answers(exercise.id, solution(source_of("05"), exercise.id))
+        learner.answers(exercise.id, find_solution(source_of("05"), exercise.id))
         learner.sees(f"Checking {exercise.id}", f"{exercise.id} {exercise.title}: passed")
         if exercise.id != "05.10":
             learner.sees("[n] goes on")
@@ -131,4 +131,4 @@ def test_a_learner_works_through_the_whole_lesson(learner: Learner) -> None:
     learner.terminal.expect(pexpect.EOF)
     learner.terminal.wait()
     assert learner.terminal.exitstatus == 0
-    assert list(Progress(learner.home).done()) == list(LESSON.exercises)
+    assert list(ProgressLog(learner.home).solved_exercises()) == list(LESSON.exercises)

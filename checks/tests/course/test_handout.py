@@ -10,8 +10,8 @@ import pytest
 
 from aurora_lab.cli.authoring.handout import hand_out
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.places import VARIABLE, CourseError, Places, find_places
-from aurora_lab.course.source import solution
+from aurora_lab.course.lesson_source import find_solution
+from aurora_lab.course.places import COURSE_ENV_VAR, CourseError, CoursePaths, find_places
 from support.lesson_sources import source_of
 from support.running import ran
 
@@ -19,15 +19,15 @@ PLACES = find_places()
 
 
 @pytest.fixture(scope="module")
-def handed_out(tmp_path_factory: pytest.TempPathFactory) -> Places:
+def handed_out(tmp_path_factory: pytest.TempPathFactory) -> CoursePaths:
     folder = tmp_path_factory.mktemp("class") / "course"
     hand_out(PLACES, folder)
-    return Places(folder)
+    return CoursePaths(folder)
 
 
-@pytest.mark.parametrize("number", PLACES.numbers())
-def test_learners_get_the_checks_without_answers(handed_out: Places, number: str) -> None:
-    whole, theirs = load_lesson(PLACES.check_file(number)), load_lesson(handed_out.check_file(number))
+@pytest.mark.parametrize("number", PLACES.lesson_numbers())
+def test_learners_get_the_checks_without_answers(handed_out: CoursePaths, number: str) -> None:
+    whole, theirs = load_lesson(PLACES.checks_path(number)), load_lesson(handed_out.checks_path(number))
     assert list(theirs.exercises) == list(whole.exercises)
     for name, exercise in theirs.exercises.items():
         known = whole.exercises[name].wrong
@@ -38,9 +38,9 @@ def test_learners_get_the_checks_without_answers(handed_out: Places, number: str
         assert not exercise.leaves
 
 
-@pytest.mark.parametrize("number", PLACES.numbers())
-def test_no_check_has_what_wrong_answers_are_made_of(handed_out: Places, number: str) -> None:
-    exercises = load_lesson(PLACES.check_file(number)).exercises.values()
+@pytest.mark.parametrize("number", PLACES.lesson_numbers())
+def test_no_check_has_what_wrong_answers_are_made_of(handed_out: CoursePaths, number: str) -> None:
+    exercises = load_lesson(PLACES.checks_path(number)).exercises.values()
     wrong = [each for exercise in exercises for each in exercise.wrong.values()]
     told = "\n".join(
         [*(hint for each in exercises for hint in each.hints), *(each.explanation for each in wrong)]
@@ -57,24 +57,24 @@ def test_no_check_has_what_wrong_answers_are_made_of(handed_out: Places, number:
     assert [note for note in notes if note in code] == []
 
 
-def test_no_file_has_a_solution(handed_out: Places) -> None:
+def test_no_file_has_a_solution(handed_out: CoursePaths) -> None:
     assert not handed_out.solutions.exists()
     texts = {
         path: path.read_text(encoding="utf-8", errors="replace")
         for path in handed_out.root.rglob("*")
         if path.is_file() and path.suffix in (".py", ".ipynb", ".md")
     }
-    for number in PLACES.numbers():
+    for number in PLACES.lesson_numbers():
         source = source_of(number)
-        for exercise in load_lesson(PLACES.check_file(number)).exercises:
-            answer = solution(source, exercise)
+        for exercise in load_lesson(PLACES.checks_path(number)).exercises:
+            answer = find_solution(source, exercise)
             # A short answer may be a common line.
             if answer.count("\n") > 3:
                 assert [path for path, text in texts.items() if answer in text] == []
 
 
-def test_it_starts_and_says_what_it_lacks(handed_out: Places) -> None:
-    environ = {name: value for name, value in os.environ.items() if name != VARIABLE}
+def test_it_starts_and_says_what_it_lacks(handed_out: CoursePaths) -> None:
+    environ = {name: value for name, value in os.environ.items() if name != COURSE_ENV_VAR}
     done = ran(
         [sys.executable, "-m", "aurora_lab.cli", "notes", "05"],
         cwd=handed_out.root,

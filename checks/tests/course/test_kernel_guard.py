@@ -13,13 +13,13 @@ import boto3
 import pytest
 from IPython.core.events import EventManager, available_events
 
-from aurora_lab.course import kernel_guard, notebooks, surroundings
+from aurora_lab.course import kernel_connection, kernel_guard, notebooks
 from aurora_lab.course.places import find_places
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY, Home
 from aurora_lab.emulator.runtime.environment import use_environment
 
-LESSON = find_places().lesson("00")
+LESSON = find_places().notebook_path("00")
 USERS = {
     "AWS_ACCESS_KEY_ID": "USERSKEY",
     "AWS_SECRET_ACCESS_KEY": "secret",
@@ -33,10 +33,10 @@ def kernel_process(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(sys, "path", list(sys.path))
     monkeypatch.setattr(boto3, "DEFAULT_SESSION", None)
-    kernel_guard._known_cells.cache_clear()
-    kernel_guard._is_named_lesson.cache_clear()
+    kernel_guard._all_lesson_cells.cache_clear()
+    kernel_guard._is_lesson_by_name.cache_clear()
     shutil.copy(LESSON, "lesson.ipynb")
-    Path("work.ipynb").write_text(notebooks.dumps(notebooks.new()))
+    Path("work.ipynb").write_text(notebooks.dumps(notebooks.new_notebook()))
     with use_environment({**USERS, "HOME": str(tmp_path), "PATH": "/usr/bin"}):
         yield
 
@@ -80,10 +80,10 @@ def test_a_region_that_fails_to_start_leaves_the_kernel_offline(tmp_path: Path, 
     def fail(*_, **__):
         raise RegionError("No.")
 
-    monkeypatch.setattr(surroundings.client, "start_region", fail)
+    monkeypatch.setattr(kernel_connection.client, "start_region", fail)
     boto3.client("s3")
     with pytest.raises(RegionError):
-        surroundings.enter_region(Home(tmp_path), os.environ)
+        kernel_connection.connect_to_region(Home(tmp_path), os.environ)
     assert boto3.client("rds").meta.endpoint_url.startswith("http://127.0.0.1:1/")
     assert boto3.DEFAULT_SESSION.get_credentials().access_key == DUMMY_KEY
     assert "USERSKEY" not in str(os.environ)

@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.course.checker import judge
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.region_view import SqlError
+from aurora_lab.course.verdicts import run_check
 
-LESSON = load_lesson(find_places().check_file("00"))
+LESSON = load_lesson(find_places().checks_path("00"))
 AVAILABLE = {"DBInstanceStatus": "available", "DBInstanceClass": "db.t4g.medium"}
 
 
@@ -32,7 +32,7 @@ def region(*instances: str, notes: Any = (), elsewhere: Any = None, **about: Any
         instances=lambda _name: dict.fromkeys(instances, AVAILABLE),
         instance=lambda _name: elsewhere,
         engine_versions=lambda _engine: {"17.4"},
-        ask=lambda _host, query, _login: (
+        query=lambda _host, query, _login: (
             [("text",)] if "format_type" in query else [(each,) for each in notes]
         ),
     )
@@ -55,7 +55,7 @@ def with_another_password() -> Any:
     ids=["checked again after 00.3", "a driver's rows", "an instance with the cluster's name"],
 )
 def test_a_right_answer_passes(exercise: str, there: Any, evidence: dict[str, Any]) -> None:
-    assert judge(LESSON[exercise], there, evidence).passed
+    assert run_check(LESSON[exercise], there, evidence).passed
 
 
 @pytest.mark.parametrize(
@@ -76,6 +76,6 @@ def test_a_right_answer_passes(exercise: str, there: Any, evidence: dict[str, An
 def test_a_card_names_the_true_cause(
     exercise: str, there: Any, evidence: dict[str, Any], says: str, never: str
 ) -> None:
-    verdict = judge(LESSON[exercise], there, evidence)
+    verdict = run_check(LESSON[exercise], there, evidence)
     card = f"{verdict.seen} {verdict.explanation}"
     assert (verdict.passed, says in card, never in card) == (False, True, False), card

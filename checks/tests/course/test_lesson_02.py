@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.course.checker import judge
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
+from aurora_lab.course.verdicts import run_check
 
-LESSON = load_lesson(find_places().check_file("02"))
+LESSON = load_lesson(find_places().checks_path("02"))
 NOW = datetime.now(UTC)
 NIGHT = range(301, 401)
 
@@ -49,7 +49,7 @@ def region(*, asked: int = 20, members: int = 2, replica: bool = True, copied: A
     ids=["few connections", "none", "before aurora-3", "with aurora-3", "the writer alone", "one too many"],
 )
 def test_machines_that_were_asked_are_counted(there: Any, counted: int, passes: bool) -> None:
-    assert judge(LESSON["02.2"], there, {"rds_machines": 2, "aurora_machines": counted}).passed is passes
+    assert run_check(LESSON["02.2"], there, {"rds_machines": 2, "aurora_machines": counted}).passed is passes
 
 
 @pytest.mark.parametrize(
@@ -61,6 +61,6 @@ def test_machines_that_were_asked_are_counted(there: Any, counted: int, passes: 
     ],
 )
 def test_a_card_names_the_true_cause(exercise: str, there: Any, says: str, never: str) -> None:
-    verdict = judge(LESSON[exercise], there, {"rds_machines": 2, "aurora_machines": 2})
+    verdict = run_check(LESSON[exercise], there, {"rds_machines": 2, "aurora_machines": 2})
     card = f"{verdict.seen} {verdict.explanation}"
     assert (verdict.passed, says in card, never in card) == (False, True, False), card

@@ -11,7 +11,7 @@ import pytest
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 
-LESSON = load_lesson(find_places().check_file("04"))
+LESSON = load_lesson(find_places().checks_path("04"))
 NOON = datetime(2026, 7, 4, 12, tzinfo=UTC)
 
 
@@ -49,7 +49,7 @@ def verdict(exercise: str, region: Any, **evidence: Any) -> str:
     try:
         LESSON[exercise].check(region, evidence)
     except Mistake as mistake:
-        return f"{mistake.name}: {mistake.seen} {LESSON[exercise].explain(mistake)}"
+        return f"{mistake.name}: {mistake.seen} {LESSON[exercise].explain_mistake(mistake)}"
     return "passed"
 
 

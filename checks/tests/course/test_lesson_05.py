@@ -10,7 +10,7 @@ import pytest
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 
-LESSON = load_lesson(find_places().check_file("05"))
+LESSON = load_lesson(find_places().checks_path("05"))
 REFUSAL, NO_READER = LESSON["05.5"], LESSON["05.9"]
 ANSWER = {"refusal": ["library-2", "ERROR:  25006: cannot execute INSERT in a read-only transaction"]}
 

@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.course.checker import judge
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
+from aurora_lab.course.verdicts import run_check
 
-LESSON = load_lesson(find_places().check_file("06"))
+LESSON = load_lesson(find_places().checks_path("06"))
 START = datetime(2026, 12, 1, 12, tzinfo=UTC)
 FLEET = ("ferry-1", "ferry-2", "ferry-3")
 ENDPOINT = "ferry.cluster-abc"
@@ -92,7 +92,7 @@ def test_a_card_says_why_a_rush_shows_nothing(
     tiers: tuple[int, ...], changed: int, host: str, tops: tuple[float, ...], mistake: str
 ) -> None:
     found, peaks = rushed(tiers, changed, host, tops), dict(zip(FLEET, tops, strict=True))
-    assert judge(LESSON["06.4"], found, {"peaks": peaks}).name == mistake
+    assert run_check(LESSON["06.4"], found, {"peaks": peaks}).name == mistake
 
 
 @pytest.mark.parametrize(
@@ -102,7 +102,7 @@ def test_a_card_says_why_a_rush_shows_nothing(
 def test_the_latest_point_for_the_highest_is_shown_the_way(exercise: str, answer: dict[str, Any]) -> None:
     with pytest.raises(Mistake) as caught:
         LESSON[exercise].check(rushed((1, 1, 15), RUSH - 5, ENDPOINT, (8, 8, 0.5)), answer)
-    assert "max(acus for _, acus in curve(" in LESSON[exercise].explain(caught.value)
+    assert "max(acus for _, acus in curve(" in LESSON[exercise].explain_mistake(caught.value)
 
 
 REFUSED = 'password authentication failed for user "purser"'
@@ -128,7 +128,7 @@ def test_a_snapshot_counts_in_any_pause(
         connections=lambda _: [SimpleNamespace(at=at(20))],
         snapshots=lambda: {"night": {"SnapshotCreateTime": at(snapshot), "ClusterCreateTime": START}},
     )
-    assert judge(LESSON["06.5"], found, {"said": said}).name == mistake
+    assert run_check(LESSON["06.5"], found, {"said": said}).name == mistake
 
 
 @pytest.mark.parametrize(
@@ -150,7 +150,7 @@ def test_the_wrong_password_has_to_find_it_asleep(knocks: dict[float, str], mist
         snapshots=lambda: {"night": {"SnapshotCreateTime": at(15), "ClusterCreateTime": START}},
     )
     evidence = {"said": REFUSED, "knocks": {at(when).isoformat(): said for when, said in knocks.items()}}
-    verdict = judge(LESSON["06.5"], found, evidence)
+    verdict = run_check(LESSON["06.5"], found, evidence)
     assert (verdict.name, seen in verdict.seen) == (mistake, True)
 
 
@@ -168,7 +168,7 @@ def test_only_the_resume_for_the_client_that_hung_up_counts(
     moment: float, timeout: Any, mistake: str
 ) -> None:
     evidence = {"moment": at(moment).isoformat(), "timeout": timeout}
-    assert judge(LESSON["06.7"], region(PAUSE + RESUME), evidence).name == mistake
+    assert run_check(LESSON["06.7"], region(PAUSE + RESUME), evidence).name == mistake
 
 
 @pytest.mark.parametrize(
@@ -184,7 +184,7 @@ def test_a_measurement_may_have_its_own_unit(peak: Any, share: str, mistake: str
     began = at(RUSH).timestamp()
     curve = {"instance": "ferry-1", "until": began + 9, "points": [{"at": began, "acus": 4.5, "scale": 50}]}
     found = region(rows=[(began, began + 5, ENDPOINT)], capacity=lambda _: [curve])
-    assert judge(LESSON["06.2"], found, {"peak": peak, "share": share}).name == mistake
+    assert run_check(LESSON["06.2"], found, {"peak": peak, "share": share}).name == mistake
 
 
 @pytest.mark.parametrize(
@@ -203,7 +203,7 @@ def test_a_measurement_may_have_its_own_unit(peak: Any, share: str, mistake: str
 def test_a_card_names_who_is_connected(
     culprit: Any, events: tuple[str, ...], connected: str, mistake: str
 ) -> None:
-    assert judge(LESSON["06.6"], region(events, [(connected,)]), {"culprit": culprit}).name == mistake
+    assert run_check(LESSON["06.6"], region(events, [(connected,)]), {"culprit": culprit}).name == mistake
 
 
 CHEAPER = ["night batch", "always 2", "sleeps", "ferry"]
@@ -225,16 +225,16 @@ HOURS = {"office": 79.5, "night batch": 27, "always 2": 48, "always 2.5": 60, "s
     ],
 )
 def test_the_cheaper_days_may_be_in_one_string(cheaper: Any, mistake: str) -> None:
-    assert judge(LESSON["06.8"], None, {"hours": HOURS, "cheaper": cheaper}).name == mistake
+    assert run_check(LESSON["06.8"], None, {"hours": HOURS, "cheaper": cheaper}).name == mistake
 
 
 def test_an_earlier_notebook_still_has_to_compute_the_areas() -> None:
     evidence = {"hours": HOURS | {"office": 192}, "cheaper": CHEAPER}
-    assert judge(LESSON["06.8"], None, evidence).name == "other-area"
+    assert run_check(LESSON["06.8"], None, evidence).name == "other-area"
 
 
 def test_the_hours_of_a_day_may_be_called_hours() -> None:
-    assert judge(LESSON["06.8"], None, {"hours": 24, "cheaper": CHEAPER}).passed
+    assert run_check(LESSON["06.8"], None, {"hours": 24, "cheaper": CHEAPER}).passed
 
 
 @pytest.mark.parametrize(("low", "high"), [(0, 16), (0.5, 32), (1, 16), (0.5, 8)])
@@ -243,4 +243,4 @@ def test_a_wrong_range_may_be_left_from_an_earlier_try(low: float, high: float) 
     left.cluster("ferry")["ServerlessV2ScalingConfiguration"] = {"MinCapacity": low, "MaxCapacity": high}
     with pytest.raises(Mistake) as raised:
         LESSON["06.1"].check(left, {})
-    assert "already exists" in LESSON["06.1"].explain(raised.value)
+    assert "already exists" in LESSON["06.1"].explain_mistake(raised.value)

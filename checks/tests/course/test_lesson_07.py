@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.course.alone import alone
 from aurora_lab.course.places import find_places
+from aurora_lab.course.standalone_exercise import build_standalone_exercise
 
 PLACES = find_places()
 
@@ -26,7 +26,7 @@ def activity(side: str, code: str = "", status: str = "Successful") -> dict[str,
     ids=["enough for the rush", "at the maximum", "a removal"],
 )
 def test_the_night_waits_for_its_own_reason(earlier: dict[str, Any]) -> None:
-    cells = alone(PLACES, "07.7", str).notebook.cells
+    cells = build_standalone_exercise(PLACES, "07.7", str).notebook.cells
     (wait,) = (cell.source for cell in cells if cell.cell_type == "code" and "time.sleep" in cell.source)
     log, held = [earlier, activity("High")], activity("Low", "AlreadyAtMinCapacity", "Failed")
 
@@ -38,8 +38,8 @@ def test_the_night_waits_for_its_own_reason(earlier: dict[str, Any]) -> None:
 
 
 def test_the_night_alone_comes_after_the_rush() -> None:
-    assert "watch(6)" in alone(PLACES, "07.7", str).before
+    assert "watch(6)" in build_standalone_exercise(PLACES, "07.7", str).setup
 
 
 def test_the_second_policy_alone_does_without_the_rush() -> None:
-    assert "watch(6)" not in alone(PLACES, "07.8", str).before
+    assert "watch(6)" not in build_standalone_exercise(PLACES, "07.8", str).setup

@@ -7,18 +7,28 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.course.checker import Verdict, judge
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
+from aurora_lab.course.verdicts import Verdict, run_check
 from aurora_lab.models.plan import read_plan
 from support.lesson_sources import source_of
 
-LESSON = load_lesson(find_places().check_file("09"))
+LESSON = load_lesson(find_places().checks_path("09"))
 PARCELS = {
     "DBClusterIdentifier": "parcels",
     "Status": "available",
     "DBClusterMembers": [{"DBInstanceIdentifier": "parcels-1", "IsClusterWriter": True}],
 }
+
+EACH, ONE = [1] * 300, [300]
+WRITES = {"single": 300, "batch": 5, "month": {"single": 157.68, "batch": 2.628}}
+
+LARGE, SMALL = 23_000_000, 2_600_000
+INDEXES = [("parcel_pkey", "… USING btree (id)"), ("parcel_address", "… USING btree (address)")]
+
+USED = {"db.r6g.large": 40, "db.r6g.xlarge": 1 / 6, "volume": 0.0006, "page reads": 9000, "log writes": 7000}
+"""Two hours at the lesson: the short test of 09.1 is less than a hundredth of the bill."""
+COMPUTE = 40 * 0.26 + 0.519 / 6
 
 
 def card(exercise: str, answers: dict[str, Any], evidence: dict[str, Any], **more: Any) -> Verdict:
@@ -28,15 +38,11 @@ def card(exercise: str, answers: dict[str, Any], evidence: dict[str, Any], **mor
         sql=lambda _, query, *__, **___: next(rows for part, rows in answers.items() if part in query),
         **more,
     )
-    return judge(LESSON[exercise], region, evidence)
+    return run_check(LESSON[exercise], region, evidence)
 
 
 def test_the_exercises_come_in_the_order_of_their_numbers() -> None:
     assert [cell.exercise for cell in source_of("09").cells if cell.role == "check"] == list(LESSON.exercises)
-
-
-EACH, ONE = [1] * 300, [300]
-WRITES = {"single": 300, "batch": 5, "month": {"single": 157.68, "batch": 2.628}}
 
 
 @pytest.mark.parametrize(
@@ -74,10 +80,6 @@ def test_only_the_newest_scans_count(
 def test_a_begin_in_a_call_of_its_own_is_explained() -> None:
     scans = {"'single'": list(enumerate(EACH)), "'batch'": list(enumerate(EACH))}
     assert "in the same call" in card("09.2", scans, WRITES | {"batch": 300}).explanation
-
-
-LARGE, SMALL = 23_000_000, 2_600_000
-INDEXES = [("parcel_pkey", "… USING btree (id)"), ("parcel_address", "… USING btree (address)")]
 
 
 @pytest.mark.parametrize(
@@ -152,11 +154,6 @@ def shrink_card(kept: int, size: int, rewritten: bool, vacuums: int) -> Verdict:
     return card("09.5", table, {})
 
 
-USED = {"db.r6g.large": 40, "db.r6g.xlarge": 1 / 6, "volume": 0.0006, "page reads": 9000, "log writes": 7000}
-"""Two hours at the lesson: the short test of 09.1 is less than a hundredth of the bill."""
-COMPUTE = 40 * 0.26 + 0.519 / 6
-
-
 def bill_card(used: dict[str, float], compute: float, storage: float, ios: float) -> str:
     larger = '{ class = "db.r6g.xlarge" }' if used["db.r6g.xlarge"] else ""
     usage = read_plan(
@@ -164,7 +161,7 @@ def bill_card(used: dict[str, float], compute: float, storage: float, ios: float
         f'instances = [ {{ class = "db.r6g.large", count = 2 }}, {larger} ]'
     ).cluster
     evidence = {"used": used, "mine": {"compute": compute, "storage": storage, "I/O": ios}}
-    return card("09.6", {}, evidence, metered=lambda _: SimpleNamespace(usage=usage, end=20)).name
+    return card("09.6", {}, evidence, metered_usage=lambda _: SimpleNamespace(usage=usage, end=20)).name
 
 
 @pytest.mark.parametrize(

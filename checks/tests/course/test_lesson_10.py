@@ -11,9 +11,14 @@ import pytest
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.region_view import RegionGoneError
-from aurora_lab.course.scenarios.lesson_10 import COLUMNS, NotNowError, lines, offices
+from aurora_lab.course.scenarios.lesson_10 import (
+    MAX_COLUMNS,
+    ScenarioError,
+    format_sales_timeline,
+    sell_during_switchover,
+)
 
-LESSON = load_lesson(find_places().check_file("10"))
+LESSON = load_lesson(find_places().checks_path("10"))
 NOON = datetime(2026, 7, 4, 12, tzinfo=UTC)
 OUT, BACK = ("oregon", "AZ us-west-2a is out (killed)."), ("oregon", "AZ us-west-2a is back.")
 FAILOVER = ("ireland", "Global failover to DB cluster ireland in Region eu-west-1 completed.")
@@ -22,6 +27,8 @@ THERE, HOME = (
     for name in ("ireland", "oregon")
 )
 SOLD = {"to_regclass": [(None,)], "group by fan": [("bend", 9), ("cork", 9)], "count(*)": [(4,)]}
+
+OLD = [(1, "fan 1", "code-1"), (2, "fan 2", "code-2")]
 
 
 def world(
@@ -55,7 +62,7 @@ def world(
             rows for word, rows in (answers or {}).items() if word in f"{instance} {query}"
         ),
     )
-    region.there = lambda _home: region
+    region.in_region = lambda _home: region
     return region
 
 
@@ -110,7 +117,7 @@ def test_neither_a_sale_nor_a_later_cell_is_a_page_from_the_writer(crossings: tu
 
 def test_a_slow_evening_is_asked_about_both_functions_since_either_may_have_waited() -> None:
     region, visits = slow_evening(0.9)
-    why = LESSON["10.2"].explain(mistake("10.2", region, visits=visits))
+    why = LESSON["10.2"].explain_mistake(mistake("10.2", region, visits=visits))
     assert "`buy`" in why
     assert "`my_seats`" in why
 
@@ -126,7 +133,9 @@ def test_every_endpoint_in_oregon_is_far_away(far: str) -> None:
 
 
 def test_who_tried_a_switchover_in_the_dark_is_told_which_call_has_a_third_argument() -> None:
-    assert "`failover_global_cluster`" in LESSON["10.4"].explain(mistake("10.4", world(OUT, dark=True)))
+    assert "`failover_global_cluster`" in LESSON["10.4"].explain_mistake(
+        mistake("10.4", world(OUT, dark=True))
+    )
 
 
 @pytest.mark.parametrize(
@@ -200,9 +209,6 @@ def test_lost_sales_are_found_whoever_bought_first_afterward(lost: Any) -> None:
     assert "2 of 3" in LESSON["10.5"].check(region, {"receipts": receipts, "lost": lost}).seen
 
 
-OLD = [(1, "fan 1", "code-1"), (2, "fan 2", "code-2")]
-
-
 def merged(sales: list[Any], letters: list[Any], sunday: list[Any] | None) -> Any:
     """After a try at 10.6. `sunday`: the shop before it, or None for a notebook of an earlier release."""
     noted = {"to_regclass": [(sunday and "sunday",)], "sunday": sunday or []}
@@ -247,7 +253,7 @@ def test_only_a_notebook_that_has_start_over_is_told_to_use_it(
 ) -> None:
     found = mistake("10.6", merged(sales, [], sunday))
     assert found.name.startswith(named)
-    assert ("start_over" in LESSON["10.6"].explain(found)) == (sunday is not None)
+    assert ("start_over" in LESSON["10.6"].explain_mistake(found)) == (sunday is not None)
 
 
 @pytest.mark.parametrize(
@@ -269,12 +275,12 @@ def test_a_writer_that_never_left_has_not_come_home() -> None:
 
 
 def test_the_lines_of_a_slow_move_fit_the_page() -> None:
-    bend, cork = lines({"bend": [0.1], "cork": [0.1, 300.0]}).splitlines()
-    assert len(bend) == len(cork) <= len("bend  ") + COLUMNS
+    bend, cork = format_sales_timeline({"bend": [0.1], "cork": [0.1, 300.0]}).splitlines()
+    assert len(bend) == len(cork) <= len("bend  ") + MAX_COLUMNS
     assert (bend.count("#"), cork.count("#")) == (1, 2)
 
 
 @pytest.mark.parametrize(("change", "host", "said"), [(None, "world", "lambda"), (print, 5, "host name")])
 def test_offices_say_what_they_need(change: Any, host: Any, said: str) -> None:
-    with pytest.raises(NotNowError, match=said):
-        offices([], None, change, bend=host)  # type: ignore[arg-type]
+    with pytest.raises(ScenarioError, match=said):
+        sell_during_switchover([], None, change, bend=host)  # type: ignore[arg-type]

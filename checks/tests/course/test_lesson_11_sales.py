@@ -13,9 +13,9 @@ import pytest
 
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
-from aurora_lab.course.scenarios.lesson_11 import Rehearsal
+from aurora_lab.course.scenarios.lesson_11 import ConflictTrials
 
-LESSON = load_lesson(find_places().check_file("11"))
+LESSON = load_lesson(find_places().checks_path("11"))
 RUSH = LESSON["11.3"]
 SALE = "            sale(session, customer)\n            return session.commit()\n"
 TRY = f"def sell(session, sale, customer):\n    while True:\n        try:\n{SALE}"
@@ -85,7 +85,7 @@ def sell_of(answer: str) -> Any:
 
 def rehearsed(answer: str) -> dict[str, Any]:
     """What a rehearsal notes of an answer."""
-    return {"hidden": Rehearsal(sell_of(answer), lambda *_: None, Session).hides_errors()}
+    return {"hidden": ConflictTrials(sell_of(answer), lambda *_: None, Session).retries_permanent_errors()}
 
 
 def sold_out() -> Any:
@@ -109,7 +109,9 @@ def sold_out() -> Any:
             return [(began.timestamp(), began.timestamp() + 12)]
         return [(f"customer {number}", number) for number in range(24)]
 
-    return SimpleNamespace(dsql_clusters=lambda: {"x": shop}, ask_dsql=ask, dsql_transactions=lambda _: sales)
+    return SimpleNamespace(
+        dsql_clusters=lambda: {"x": shop}, query_dsql=ask, dsql_transactions=lambda _: sales
+    )
 
 
 @pytest.mark.parametrize(
@@ -159,9 +161,9 @@ def test_a_retry_that_hides_errors_is_refused(sell: str) -> None:
 
 def test_a_customer_without_a_seat_is_found_among_the_rows() -> None:
     region = sold_out()
-    ask = region.ask_dsql
+    ask = region.query_dsql
     trials = [(f"trial {number}", number, f"trial {number}") for number in range(1, 21) if number != 7]
-    region.ask_dsql = lambda shop, query: trials if "from trial" in query else ask(shop, query)
+    region.query_dsql = lambda shop, query: trials if "from trial" in query else ask(shop, query)
     with pytest.raises(Mistake, match="trial 7 paid 0 times") as raised:
         RUSH.check(region, {"happy": 24, "trial": {"sales": 20, "hidden": False}})
     assert raised.value.name == "not-each-time"
@@ -189,7 +191,7 @@ def test_the_duel_is_remembered_after_the_rush_has_cleared_the_hall(winner: str,
     ]
     region = sold_out()
     region.dsql_transactions = lambda _: duel
-    region.ask_dsql = lambda *_: [("customer 3",)]
+    region.query_dsql = lambda *_: [("customer 3",)]
     if right:
         assert "Ann got `OC000`" in LESSON["11.2"].check(region, {}).seen
     else:

@@ -15,7 +15,7 @@ from aurora_lab.course.places import find_places
 
 def program(action: str) -> str:
     """The workflow's last step, as GitHub fills it in."""
-    text = find_places().source("12").read_text(encoding="utf-8")
+    text = find_places().source_path("12").read_text(encoding="utf-8")
     found = re.search(r"^# ```yaml\n(.*?)^# ```", text, re.DOTALL | re.MULTILINE)
     assert found
     about = yaml.load(re.sub(r"^# ?", "", found[1], flags=re.MULTILINE), yaml.BaseLoader)

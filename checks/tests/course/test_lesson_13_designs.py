@@ -11,12 +11,12 @@ from unittest.mock import MagicMock
 import pytest
 
 from aurora_lab.cli.authoring.build import build_solution
-from aurora_lab.course.checker import judge
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
+from aurora_lab.course.verdicts import run_check
 from support.lesson_sources import source_of
 
-LESSON = load_lesson(find_places().check_file("13"))
+LESSON = load_lesson(find_places().checks_path("13"))
 
 TABLE = {
     "speaks MySQL": "rds-mysql aurora-mysql global-mysql",
@@ -91,7 +91,7 @@ def test_a_wrong_line_of_the_table_is_named(requirement: str, line: Any, mistake
     ],
 )
 def test_the_card_speaks_of_the_candidate_that_is_wrong(requirement: str, line: str, says: str) -> None:
-    assert says in judge(LESSON["13.1"], None, {"can": TABLE | {requirement: line}}).explanation
+    assert says in run_check(LESSON["13.1"], None, {"can": TABLE | {requirement: line}}).explanation
 
 
 def test_a_requirement_may_be_typed_with_other_capitals() -> None:
@@ -368,7 +368,7 @@ def test_log_writes_that_nobody_measured_are_refused(each: float, month: float, 
 
 def test_a_plan_that_was_changed_wrongly_is_not_taken_for_the_old_guess() -> None:
     evidence = {"each": RATIO, "month": COST - 105 * 0.2, "plan": FOLLOWS.replace("105_000_000", "3")}
-    verdict = judge(LESSON["13.7"], ridden(), evidence)
+    verdict = run_check(LESSON["13.7"], ridden(), evidence)
     assert "for the whole month" in verdict.explanation
 
 

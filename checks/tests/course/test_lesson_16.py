@@ -10,12 +10,12 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.course.checker import Verdict, judge
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
+from aurora_lab.course.verdicts import Verdict, run_check
 from aurora_lab.emulator.runtime import timeouts
 
-LESSON = load_lesson(find_places().check_file("16"))
+LESSON = load_lesson(find_places().checks_path("16"))
 SIZE = "db.t4g.medium"
 LOG = """05:06:07 UTC:[local]:stocktake@pizza:[4711]:FATAL:  terminating connection due to administrator command
 05:06:08 UTC:[local]:chef@pizza:[4712]:ERROR:  canceling statement due to user request"""
@@ -65,7 +65,7 @@ def verdict(
         sql=sql,
         logs=lambda _instance, _count: [LOG],
     )
-    return judge(LESSON[exercise], region, {f"cause_{number}": cause})
+    return run_check(LESSON[exercise], region, {f"cause_{number}": cause})
 
 
 @pytest.mark.parametrize(

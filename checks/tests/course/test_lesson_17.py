@@ -20,7 +20,7 @@ from aurora_lab.course.places import find_places
 from support import further
 from support.local_region import LocalRegion, eventually, local_region
 
-LESSON = load_lesson(find_places().check_file("17"))
+LESSON = load_lesson(find_places().checks_path("17"))
 SORTED = LESSON["17.1"]
 MINE = "SELECT price, aurora_db_instance_identifier() FROM bids WHERE bidder = %s"
 REACHED = """SELECT current_read_lsn FROM aurora_replica_status()
@@ -196,7 +196,9 @@ def test_rows_that_do_not_say_who_answered_are_not_taken_for_a_readers() -> None
 
 def test_a_page_that_gives_up_too_soon_is_not_told_that_it_never_asks_a_reader() -> None:
     pages = [*10 * [(True, "hammer-2", 0.01)], *20 * [(True, "hammer-1", 0.01)]]
-    assert "keep asking the reader" in LESSON["17.2"].explain(mistake("17.2", hammer({"pages": pages})))
+    assert "keep asking the reader" in LESSON["17.2"].explain_mistake(
+        mistake("17.2", hammer({"pages": pages}))
+    )
 
 
 def test_a_page_that_asks_once_does_not_pass_because_the_readers_were_quick() -> None:
@@ -212,7 +214,7 @@ def test_a_catalog_that_returns_nothing_is_asked_about_its_return() -> None:
 
 def test_the_card_of_an_untouched_cell_does_not_say_whose_session_it_is() -> None:
     found = mistake("17.4", hammer({"pg_stat_activity": [("guide", False), ("screen", True)]}))
-    card = f"{found.seen} {found.expected} {LESSON['17.4'].explain(found)}"
+    card = f"{found.seen} {found.expected} {LESSON['17.4'].explain_mistake(found)}"
     assert found.name == "still-there"
     assert not re.search("hammer-3|screen", card)
 

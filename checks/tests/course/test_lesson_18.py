@@ -12,11 +12,11 @@ from IPython.core.inputtransformer2 import TransformerManager
 
 from aurora_lab.cli.authoring.build import build_solution, execute, unsolved
 from aurora_lab.course import notebooks
-from aurora_lab.course.alone import alone
-from aurora_lab.course.answers import stored_output
+from aurora_lab.course.answers import read_stored_output
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
-from aurora_lab.course.scenarios.errands import NEEDED, NONE
+from aurora_lab.course.scenarios.mysql_helpers import MYSQL_OPTIONAL_MESSAGE, MYSQL_REQUIRED_MESSAGE
+from aurora_lab.course.standalone_exercise import build_standalone_exercise
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.mysql.binaries import BIN_VARIABLE
 from aurora_lab.grader import guest
@@ -28,7 +28,7 @@ from support import further
 from support.lesson_sources import skip_without_mysql, source_of
 
 PLACES = find_places()
-LESSON = load_lesson(PLACES.check_file("18"))
+LESSON = load_lesson(PLACES.checks_path("18"))
 OTHER_WORDS = {
     "18.1": """
 !aws rds create-db-cluster --db-cluster-identifier school --engine aurora-mysql --database-name school \\
@@ -91,7 +91,7 @@ def printed(notebook: Any) -> str:
     """What a notebook's cells print on a new region. None of them fails."""
     with fresh_region(runtime="embedded") as region:
         execute(notebook, region.environment(), region.workspace)
-    return "\n".join(stored_output(cell) for cell in notebook.cells if cell.cell_type == "code")
+    return "\n".join(read_stored_output(cell) for cell in notebook.cells if cell.cell_type == "code")
 
 
 @pytest.mark.ci("lesson 18's experiments", unless=("solutions/18", "aurora_lab/course/scenarios/lesson_18"))
@@ -102,8 +102,8 @@ def test_the_lesson_shows_what_it_says() -> None:
     notebook = build_solution(source_of("18"), LESSON)
     solutions = {}
     for cell in notebook.cells:
-        if notebooks.mark(cell).get("role") == "answer":
-            exercise = notebooks.mark(cell)["exercise"]
+        if notebooks.cell_mark(cell).get("role") == "answer":
+            exercise = notebooks.cell_mark(cell)["exercise"]
             solutions[exercise], cell.source = cell.source, OTHER_WORDS[exercise]
     # An answer that fails on its second run loses its first line, and then its point.
     again = [
@@ -115,13 +115,15 @@ def test_the_lesson_shows_what_it_says() -> None:
     # After a good load, a filter that gets nowhere is tried in the cell as learners get it.
     untouched = next(
         cell.source
-        for cell in nbformat.read(PLACES.lesson("18"), 4).cells
-        if notebooks.mark(cell).get("id") == "answer-18-2"
+        for cell in nbformat.read(PLACES.notebook_path("18"), 4).cells
+        if notebooks.cell_mark(cell).get("id") == "answer-18-2"
     )
     bad = 'grep -v GTID school.sql | mysql -h "$WRITER" -u teacher school || true'
     again += [f"{untouched}\n{bad}", 'lab.check("18.2")', solutions["18.2"], 'lab.check("18.2")']
     clean_up = max(at for at, cell in enumerate(notebook.cells) if cell.cell_type == "code")
-    notebook.cells[clean_up:clean_up] = [notebooks.code(each, f"again-{n}") for n, each in enumerate(again)]
+    notebook.cells[clean_up:clean_up] = [
+        notebooks.new_code_cell(each, f"again-{n}") for n, each in enumerate(again)
+    ]
     text = printed(notebook)
     assert unsolved(notebook) == []
     for shown in (
@@ -144,17 +146,17 @@ def test_without_mysql_the_first_cell_says_what_is_missing(monkeypatch: pytest.M
     monkeypatch.setenv(BIN_VARIABLE, "/nowhere")
     notebook = build_solution(source_of("18"), LESSON)
     notebook.cells = [next(cell for cell in notebook.cells if cell.cell_type == "code")]
-    notebook.cells.append(notebooks.code("mysql = lab.mysql()", "lesson-13-of-an-earlier-release"))
+    notebook.cells.append(notebooks.new_code_cell("mysql = lab.mysql()", "lesson-13-of-an-earlier-release"))
     needed, optional = filter(None, printed(notebook).splitlines())
     assert BIN_VARIABLE in needed
-    assert needed.endswith(NEEDED)
-    assert optional == NONE
+    assert needed.endswith(MYSQL_REQUIRED_MESSAGE)
+    assert optional == MYSQL_OPTIONAL_MESSAGE
 
 
 @pytest.mark.ci("a grader without MySQL")
 def test_without_mysql_a_submission_is_not_graded(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(BIN_VARIABLE, "/nowhere")
-    (graded,) = grade_class([PLACES.source("18").with_suffix(".ipynb")], Options(runtime="embedded"), 1)
+    (graded,) = grade_class([PLACES.source_path("18").with_suffix(".ipynb")], Options(runtime="embedded"), 1)
     assert not graded.results
     assert BIN_VARIABLE in graded.trouble
 
@@ -168,12 +170,14 @@ def test_a_grader_says_when_another_program_has_mysqls_port(monkeypatch: pytest.
 
 
 def test_an_exercise_that_is_opened_alone_gets_mysql_first() -> None:
-    before = "\n".join(alone(PLACES, "18.4", TransformerManager().transform_cell).before)  # type: ignore[no-untyped-call]
+    before = "\n".join(build_standalone_exercise(PLACES, "18.4", TransformerManager().transform_cell).setup)  # type: ignore[no-untyped-call]
     assert before.index("lab.mysql(") < before.index("create_db_cluster(")
 
 
 def test_no_other_lesson_needs_mysql() -> None:
-    assert [each for each in PLACES.numbers() if load_lesson(PLACES.check_file(each)).mysql] == ["18"]
+    assert [
+        each for each in PLACES.lesson_numbers() if load_lesson(PLACES.checks_path(each)).needs_mysql
+    ] == ["18"]
 
 
 @pytest.mark.parametrize(

@@ -22,8 +22,8 @@ from support.lesson_sources import skip_without_mysql
 from support.local_region import eventually
 
 PLACES = find_places()
-LESSONS = {number: load_lesson(PLACES.check_file(number)) for number in PLACES.numbers()}
-SOLVED = {number: PLACES.source(number).with_suffix(".ipynb") for number in LESSONS}
+LESSONS = {number: load_lesson(PLACES.checks_path(number)) for number in PLACES.lesson_numbers()}
+SOLVED = {number: PLACES.source_path(number).with_suffix(".ipynb") for number in LESSONS}
 SCALE = 50.0
 CELL_SECONDS = 90.0
 """Longer than a submission's cell may take: here other tests and their servers share the processors."""
@@ -130,7 +130,7 @@ def untouched(loaded: Shared) -> Proof:
     @once
     def try_it(number: str) -> dict[str, Result]:
         found = grade(
-            PLACES.lesson(number),
+            PLACES.notebook_path(number),
             Options(runtime="embedded", scale=SCALE, cell_seconds=CELL_SECONDS, shared=loaded),
         )
         return {result.exercise: result for result in found}

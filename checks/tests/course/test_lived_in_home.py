@@ -38,13 +38,13 @@ def home() -> Iterator[LivedInHome]:
 @pytest.fixture
 def solved(home: LivedInHome, lesson: str) -> Iterator[Path]:
     skip_without_mysql(lesson)
-    yield Path(shutil.copy(PLACES.source(lesson).with_suffix(".ipynb"), home.notebooks))
+    yield Path(shutil.copy(PLACES.source_path(lesson).with_suffix(".ipynb"), home.notebooks))
     assert home.requests == []
     assert home.stray_imports == []
 
 
 def full_points(lesson: str) -> int:
-    return sum(exercise.points for exercise in load_lesson(PLACES.check_file(lesson)).exercises.values())
+    return sum(exercise.points for exercise in load_lesson(PLACES.checks_path(lesson)).exercises.values())
 
 
 def nbconvert(home: LivedInHome, path: Path, *options: str) -> notebooks.Notebook:
@@ -94,9 +94,9 @@ def test_shuffled_cells_reach_no_account(home: LivedInHome, solved: Path) -> Non
 
 @pytest.mark.ci("lessons in a lived-in home", every=1)
 def test_another_notebook_keeps_the_users_account(home: LivedInHome) -> None:
-    shutil.copy(PLACES.lesson("00"), home.notebooks)
-    notebook = notebooks.new()
-    notebook.cells.append(notebooks.code("rds.describe_db_clusters()", "own"))
+    shutil.copy(PLACES.notebook_path("00"), home.notebooks)
+    notebook = notebooks.new_notebook()
+    notebook.cells.append(notebooks.new_code_cell("rds.describe_db_clusters()", "own"))
     (path := home.notebooks / "work.ipynb").write_text(notebooks.dumps(notebook), encoding="utf-8")
     nbconvert(home, path, "--allow-errors")
     assert [request.split(b"?")[0] for request in home.requests] == [b"GET /federation/credentials"]

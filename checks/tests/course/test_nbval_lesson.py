@@ -11,11 +11,11 @@ import pytest
 
 from aurora_lab.course import notebooks
 from aurora_lab.course.places import find_places
-from aurora_lab.course.shift.notebook import hand_in
+from aurora_lab.course.shift.submission import build_submission_notebook
 from support.running import ran
 
 PLACES = find_places()
-SOLVED = PLACES.source("00").with_suffix(".ipynb")
+SOLVED = PLACES.source_path("00").with_suffix(".ipynb")
 IN_EVERY_CI_RUN = pytest.mark.ci("lessons under nbval", every=1, unless="aurora_lab/grader/nbval_lesson.py")
 
 
@@ -57,7 +57,7 @@ def test_only_the_wrong_exercises_fail_with_their_feedback(tmp_path: Path) -> No
 
 @IN_EVERY_CI_RUN
 def test_a_selected_cell_runs_after_those_above_it(tmp_path: Path) -> None:
-    notebook = notebooks.read(PLACES.lesson("00"))  # as it is handed out, with sample cards as outputs
+    notebook = notebooks.read(PLACES.notebook_path("00"))  # as it is handed out, with sample cards as outputs
     (answer,) = (cell for cell in notebook.cells if cell.id == "answer-00-1")
     answer.source = 'version = found["DBEngineVersions"][0]["EngineVersion"]'
     check = f"{save(notebook, tmp_path / 'ann.ipynb')}::Cell 4"
@@ -76,10 +76,10 @@ def test_outputs_are_compared_in_other_notebooks_and_in_marked_cells(tmp_path: P
         "lesson.ipynb": ['print("new")  # lab.check("00.1")', '# NBVAL_CHECK_OUTPUT\nprint("new")'],
     }
     for name, cells in sources.items():
-        notebook = notebooks.new()
-        notebook.metadata["kernelspec"] = dict(notebooks.KERNEL)
+        notebook = notebooks.new_notebook()
+        notebook.metadata["kernelspec"] = dict(notebooks.KERNELSPEC)
         for number, source in enumerate(cells):
-            notebook.cells.append(cell := notebooks.code(source, f"cell-{number}"))
+            notebook.cells.append(cell := notebooks.new_code_cell(source, f"cell-{number}"))
             cell.execution_count, cell.outputs = number + 1, stale
         save(notebook, tmp_path / name)
     outcomes, output = run_pytest(tmp_path, "--nbval", *sources)
@@ -89,13 +89,15 @@ def test_outputs_are_compared_in_other_notebooks_and_in_marked_cells(tmp_path: P
 
 @IN_EVERY_CI_RUN
 def test_a_night_on_call_is_refused_with_the_command_that_grades_it(tmp_path: Path) -> None:
-    _, output = run_pytest(tmp_path, "--nbval-lax", save(hand_in(7), tmp_path / "shift.ipynb"))
+    _, output = run_pytest(
+        tmp_path, "--nbval-lax", save(build_submission_notebook(7), tmp_path / "shift.ipynb")
+    )
     assert "Use: aurora-lab grade " in output
 
 
 @pytest.mark.parametrize(
     ("path", "command"),
-    [(SOLVED, f"pytest --nbval-lax {SOLVED}"), (PLACES.check_file("05"), "aurora-lab points 05")],
+    [(SOLVED, f"pytest --nbval-lax {SOLVED}"), (PLACES.checks_path("05"), "aurora-lab points 05")],
     ids=["notebook", "checks"],
 )
 def test_without_an_option_pytest_names_the_command(tmp_path: Path, path: Path, command: str) -> None:

@@ -6,11 +6,12 @@ from collections.abc import Iterator
 
 import pytest
 
-from aurora_lab.course.shift import duty
-from aurora_lab.course.shift.duty import Duty, Planned
-from aurora_lab.course.shift.incidents import KNOWN
-from aurora_lab.course.shift.page import page
-from aurora_lab.course.shift.record import last_night
+from aurora_lab.course.shift import runner
+from aurora_lab.course.shift.incidents import INCIDENTS_BY_NAME
+from aurora_lab.course.shift.planning import PlannedIncident
+from aurora_lab.course.shift.record import require_last_shift
+from aurora_lab.course.shift.report import render_shift_report
+from aurora_lab.course.shift.runner import ShiftRunner
 from aurora_lab.course.shift.shop import CLUSTER, Shop
 from support import further
 from support.night_shop import open_shop
@@ -31,19 +32,22 @@ def test_whoever_removes_the_database_gets_a_page_too(shop: Shop) -> None:
         calls = sum("The phone rings" in line for line in said)
         if calls > len(removed):
             removed.append(calls)
-            for name in shop.instances():
+            for name in shop.instance_classes():
                 rds.delete_db_instance(DBInstanceIdentifier=name)
             if calls == 2:
                 rds.delete_db_cluster(DBClusterIdentifier=CLUSTER, SkipFinalSnapshot=True)
         return []
 
     removed: list[int] = []
-    planned = [Planned(KNOWN["no index"], "vouchers"), *[Planned(KNOWN["old password"], "delivery")] * 2]
-    night = Duty(shop, 3, 0.9, said.append, remove_things).run(planned)
+    planned = [
+        PlannedIncident(INCIDENTS_BY_NAME["no index"], "vouchers"),
+        *[PlannedIncident(INCIDENTS_BY_NAME["old password"], "delivery")] * 2,
+    ]
+    night = ShiftRunner(shop, 3, 0.9, said.append, remove_things).run(planned)
     mended, gone = night.outcomes
     assert "pizzeria-1 was deleted" in mended.harmed
-    assert mended.extra == duty.CALL_OUT
+    assert mended.extra == runner.ESCALATION_DOLLARS
     assert night.closed == "the cluster pizzeria was deleted"
-    assert gone.cost > duty.CALL_OUT
-    assert last_night(shop.cluster.home) == night
-    assert night.closed in page(night)
+    assert gone.cost > runner.ESCALATION_DOLLARS
+    assert require_last_shift(shop.cluster.home) == night
+    assert night.closed in render_shift_report(night)

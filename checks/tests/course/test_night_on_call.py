@@ -12,13 +12,14 @@ from typing import Any
 import pytest
 
 from aurora_lab.cli.learning.shifting import Typed
-from aurora_lab.course.shift import duty
-from aurora_lab.course.shift.cures import exports
-from aurora_lab.course.shift.duty import Duty, Planned
-from aurora_lab.course.shift.incidents import KNOWN
-from aurora_lab.course.shift.page import page
-from aurora_lab.course.shift.record import Night, Outcome, last_night
-from aurora_lab.course.shift.shop import CLUSTER, Shop, new_cluster
+from aurora_lab.course.shift import collateral_damage, runner
+from aurora_lab.course.shift.incidents import INCIDENTS_BY_NAME
+from aurora_lab.course.shift.planning import PlannedIncident
+from aurora_lab.course.shift.record import Outcome, ShiftRecord, require_last_shift
+from aurora_lab.course.shift.remedies import shell_exports
+from aurora_lab.course.shift.report import render_shift_report
+from aurora_lab.course.shift.runner import ShiftRunner
+from aurora_lab.course.shift.shop import CLUSTER, Shop, recreate_cluster
 from aurora_lab.emulator.client.client import RegionError
 from support import further
 from support.local_region import eventually
@@ -43,68 +44,74 @@ def learner(shop: Shop, sql: str, *values: Any) -> None:
 
 def in_shell(shop: Shop, line: str) -> str:
     """What a line prints in a lab shell that was led to the pizzeria, as the shift says."""
-    script = "\n".join([*exports(shop.cluster), line])
+    script = "\n".join([*shell_exports(shop.cluster), line])
     done = subprocess.run(["bash", "-ec", script], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
     return done.stdout
 
 
 def lines_on_the_page(name: str, program: str) -> list[str]:
-    missed = Night(7, 45, "2027-01-02", 1, [Outcome(name, program, 1.0, 1.0, False)])
-    return [line for line in page(missed).splitlines() if line.startswith("    ")]
+    missed = ShiftRecord(7, 45, "2027-01-02", 1, [Outcome(name, program, 1.0, 1.0, False)])
+    return [line for line in render_shift_report(missed).splitlines() if line.startswith("    ")]
 
 
 @further.night
-@pytest.mark.parametrize("name", KNOWN)
+@pytest.mark.parametrize("name", INCIDENTS_BY_NAME)
 def test_an_incident_stops_somebody_until_the_pages_two_lines_cure_it(shop: Shop, name: str) -> None:
-    incident = KNOWN[name]
-    program = incident.programs[-1]
+    incident = INCIDENTS_BY_NAME[name]
+    program = incident.suspects[-1]
     first, second = lines_on_the_page(name, program)
-    eventually(shop.sells, "everybody sells", SECONDS)
-    with incident.begins(shop, program):
-        eventually(lambda: not shop.sells(), "somebody doesn't sell", SECONDS)
-        before = duty.look(shop)  # by now, everybody has noticed how the last incident ended
+    eventually(shop.is_selling, "everybody sells", SECONDS)
+    with incident.inject(shop, program):
+        eventually(lambda: not shop.is_selling(), "somebody doesn't sell", SECONDS)
+        before = collateral_damage.capture_baseline(
+            shop
+        )  # by now, everybody has noticed how the last incident ended
         # The first line looks for the program, unless it names it.
         eventually(lambda: program in first + in_shell(shop, first), f"{program} is shown", SECONDS)
         in_shell(shop, second)
-        eventually(shop.sells, "everybody sells again", SECONDS)
-        assert duty.since(before, shop, program, shop.instances()) == []
+        eventually(shop.is_selling, "everybody sells again", SECONDS)
+        assert collateral_damage.find_collateral_damage(before, shop, program, shop.instance_classes()) == []
 
 
 @further.night
 def test_a_report_is_in_the_tablets_way_after_a_failover_too(shop: Shop) -> None:
     def stopped() -> set[str]:
         since = time.monotonic() - LATELY
-        return {each.program for each in shop.sellers if not each.served[-1:] > [since]}
+        return {each.program for each in shop.sellers if not each.sale_times[-1:] > [since]}
 
     shop.fail_over("")
-    with KNOWN["report"].begins(shop, "recipes"):
+    with INCIDENTS_BY_NAME["report"].inject(shop, "recipes"):
         eventually(lambda: stopped() == {"tablets"}, "only the tablets wait", SECONDS)
 
 
 @further.night
 def test_an_incident_that_nobody_cures_ends_without_a_trace(shop: Shop) -> None:
     for name in ("no index", "read only", "no connections"):
-        with KNOWN[name].begins(shop, KNOWN[name].programs[0]):
-            eventually(lambda: not shop.sells(), "somebody doesn't sell", SECONDS)
-        eventually(shop.sells, "everybody sells again", SECONDS)
+        with INCIDENTS_BY_NAME[name].inject(shop, INCIDENTS_BY_NAME[name].suspects[0]):
+            eventually(lambda: not shop.is_selling(), "somebody doesn't sell", SECONDS)
+        eventually(shop.is_selling, "everybody sells again", SECONDS)
 
 
 def test_a_restart_and_a_locked_table_are_harm(shop: Shop) -> None:
     now = [time.monotonic()]
     noticed = "everybody has noticed how the last incident ended"
-    eventually(lambda: all(each.served[-1:] > now for each in shop.sellers), noticed, SECONDS)
-    before = duty.look(shop)
+    eventually(lambda: all(each.sale_times[-1:] > now for each in shop.sellers), noticed, SECONDS)
+    before = collateral_damage.capture_baseline(shop)
     learner(shop, "create index on orders (voucher)")
     learner(shop, END + "true", "till")
     cut = "cut off: till"
     eventually(
-        lambda: cut in duty.since(before, shop, "vouchers", shop.instances()), "the tills notice it", SECONDS
+        lambda: (
+            cut in collateral_damage.find_collateral_damage(before, shop, "vouchers", shop.instance_classes())
+        ),
+        "the tills notice it",
+        SECONDS,
     )
-    assert duty.since(before, shop, "vouchers", shop.instances())[1:] == [
-        "nobody could sell while orders_voucher_idx1 was built"
-    ]
-    assert duty.since(before, shop, "till", shop.instances()) == []
+    assert collateral_damage.find_collateral_damage(before, shop, "vouchers", shop.instance_classes())[
+        1:
+    ] == ["nobody could sell while orders_voucher_idx1 was built"]
+    assert collateral_damage.find_collateral_damage(before, shop, "till", shop.instance_classes()) == []
 
 
 @further.slow("aurora_lab/course/shift/")
@@ -119,16 +126,19 @@ def test_a_night_is_kept_beside_the_cluster(shop: Shop) -> None:
         learner(shop, END + "backend_xid is not null", "recipes")
         return ["what?", "recipes lock"]
 
-    eventually(shop.sells, "everybody sells", SECONDS)
-    planned = [Planned(KNOWN["forgotten transaction"], "recipes"), Planned(KNOWN["old password"], "delivery")]
-    night = Duty(shop, 3, 0.6, said.append, cure_and_tell).run(planned)
+    eventually(shop.is_selling, "everybody sells", SECONDS)
+    planned = [
+        PlannedIncident(INCIDENTS_BY_NAME["forgotten transaction"], "recipes"),
+        PlannedIncident(INCIDENTS_BY_NAME["old password"], "delivery"),
+    ]
+    night = ShiftRunner(shop, 3, 0.6, said.append, cure_and_tell).run(planned)
     cured, left = night.outcomes
     assert (cured.fixed, cured.answer, cured.harmed, cured.extra) == (True, ["recipes", "lock"], [], 0)
-    assert (left.fixed, left.answer, left.extra) == (False, [], duty.CALL_OUT)
+    assert (left.fixed, left.answer, left.extra) == (False, [], runner.ESCALATION_DOLLARS)
     assert 0 < left.earned < left.expected
     assert sum(came for came, _ in night.income) <= night.earned
-    assert "Causes named: **1 of 2**" in page(night)
-    assert last_night(shop.cluster.home) == night
+    assert "Causes named: **1 of 2**" in render_shift_report(night)
+    assert require_last_shift(shop.cluster.home) == night
 
 
 def test_a_night_of_an_earlier_release_is_still_there(shop: Shop) -> None:
@@ -141,12 +151,12 @@ def test_a_night_of_an_earlier_release_is_still_there(shop: Shop) -> None:
         "earned": 4,
         "expected": 5,
     }
-    shop.ask(
+    shop.admin_query(
         "create schema on_call; create table on_call.records (at timestamptz default now(), record jsonb)"
     )
-    shop.ask("insert into on_call.records (record) values (%s::jsonb)", json.dumps(old))
+    shop.admin_query("insert into on_call.records (record) values (%s::jsonb)", json.dumps(old))
     (shop.cluster.home.folder / "course" / "night.json").unlink(missing_ok=True)
-    assert "Income: **$4 of $5**" in page(last_night(shop.cluster.home))
+    assert "Income: **$4 of $5**" in render_shift_report(require_last_shift(shop.cluster.home))
 
 
 def test_somebody_elses_cluster_is_left_alone(shop: Shop) -> None:
@@ -154,8 +164,8 @@ def test_somebody_elses_cluster_is_left_alone(shop: Shop) -> None:
     arn = rds.describe_db_clusters(DBClusterIdentifier=CLUSTER)["DBClusters"][0]["DBClusterArn"]
     rds.remove_tags_from_resource(ResourceName=arn, TagKeys=["made-by"])
     with pytest.raises(RegionError, match="isn't from a shift"):
-        new_cluster(shop.cluster.home)
-    assert shop.writer()
+        recreate_cluster(shop.cluster.home)
+    assert shop.writer_id()
 
 
 def test_lines_are_read_as_they_are_typed() -> None:

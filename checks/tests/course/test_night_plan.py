@@ -10,23 +10,35 @@ from unittest.mock import Mock
 
 import pytest
 
-from aurora_lab.course.shift.duty import HARD, Duty, plan, plan_again
+from aurora_lab.course.shift.clients import SeparateConnectionQuery
 from aurora_lab.course.shift.incidents import CAUSES, INCIDENTS
-from aurora_lab.course.shift.page import page
-from aurora_lab.course.shift.record import Answer, Night, Outcome, heard, keep, lately
+from aurora_lab.course.shift.planning import HARD_INCIDENTS_PER_SHIFT, plan_replay, plan_shift
+from aurora_lab.course.shift.record import (
+    Diagnosis,
+    Outcome,
+    ShiftRecord,
+    load_recent_shift,
+    parse_diagnosis,
+    save_shift,
+)
+from aurora_lab.course.shift.report import render_shift_report
+from aurora_lab.course.shift.runner import ShiftRunner
 from aurora_lab.course.shift.shop import PROGRAMS
-from aurora_lab.course.shift.staff import ReadsElsewhere
 from aurora_lab.emulator.controlplane.home import Home
 
 SEEDS = range(10)
 
+DONE = Outcome("no index", "vouchers", 61.0, 75.0, True, ["vouchers", "index"], [], 900, 1000)
+
+LOST = [Outcome("report", "recipes", 1.0, 1.0, False), Outcome("read only", "loyalty", 1.0, 1.0, False)]
+
 
 def test_ten_seeds_are_ten_nights_of_one_difficulty() -> None:
-    nights = [plan(seed) for seed in SEEDS]
+    nights = [plan_shift(seed) for seed in SEEDS]
     for night in nights:
         assert sorted(each.incident.lesson for each in night) == ["08", "14", "15", "16", "17"]
-        assert sum(each.incident.hard for each in night) == HARD
-        assert all(each.program in each.incident.programs for each in night)
+        assert sum(each.incident.is_hard for each in night) == HARD_INCIDENTS_PER_SHIFT
+        assert all(each.program in each.incident.suspects for each in night)
     kinds = {tuple(each.incident.name for each in night) for night in nights}
     culprits = {tuple(each.program for each in night) for night in nights}
     assert len(kinds) == len(culprits) == len(nights)
@@ -34,22 +46,22 @@ def test_ten_seeds_are_ten_nights_of_one_difficulty() -> None:
 
 
 def test_a_seed_is_the_same_night_each_time() -> None:
-    assert plan(7) == plan(7)
+    assert plan_shift(7) == plan_shift(7)
 
 
 def test_each_incident_can_be_named() -> None:
     for incident in INCIDENTS:
         assert incident.cause in CAUSES
-        assert set(incident.programs) <= set(PROGRAMS)
+        assert set(incident.suspects) <= set(PROGRAMS)
 
 
 @pytest.mark.parametrize(
     ("line", "found"),
     [
-        ("refunds lock", Answer("refunds", "lock")),
-        ("Lock: refunds", Answer("refunds", "lock")),
-        ("voucher has no index.", Answer("vouchers", "index")),
-        ("It's delivery, which is connected to a reader", Answer("delivery", "reader")),
+        ("refunds lock", Diagnosis("refunds", "lock")),
+        ("Lock: refunds", Diagnosis("refunds", "lock")),
+        ("voucher has no index.", Diagnosis("vouchers", "index")),
+        ("It's delivery, which is connected to a reader", Diagnosis("delivery", "reader")),
         ("refunds", None),
         ("lock", None),
         ("refunds recipes lock", None),
@@ -57,8 +69,8 @@ def test_each_incident_can_be_named() -> None:
         ("", None),
     ],
 )
-def test_a_line_names_one_program_and_one_cause(line: str, found: Answer | None) -> None:
-    assert heard(line) == found
+def test_a_line_names_one_program_and_one_cause(line: str, found: Diagnosis | None) -> None:
+    assert parse_diagnosis(line) == found
 
 
 class NeverReady:
@@ -69,27 +81,24 @@ class NeverReady:
     def __init__(self, folder: Path) -> None:
         self.cluster = SimpleNamespace(home=Home(folder))
 
-    def settle(self) -> bool:
+    def restore_cluster(self) -> bool:
         raise TimeoutError("nothing has moved for 30 s: pizzeria is well")
 
-    def closed(self) -> str:
+    def outage_reason(self) -> str:
         return ""
 
 
 def test_an_incident_that_never_comes_about_is_left_out(tmp_path: Path) -> None:
     said: list[str] = []
     shop: Any = NeverReady(tmp_path)
-    night = Duty(shop, 7, 0.001, said.append, list).run(plan(7))
-    assert sum("The night goes on." in line for line in said) == len(plan(7))
+    night = ShiftRunner(shop, 7, 0.001, said.append, list).run(plan_shift(7))
+    assert sum("The night goes on." in line for line in said) == len(plan_shift(7))
     assert (night.outcomes, night.planned) == ([], 0)
-    assert "cut short" not in page(night)
-
-
-DONE = Outcome("no index", "vouchers", 61.0, 75.0, True, ["vouchers", "index"], [], 900, 1000)
+    assert "cut short" not in render_shift_report(night)
 
 
 def night(*outcomes: Outcome) -> str:
-    return page(Night(7, 45, "2027-01-02", 3, [*outcomes], 4000, 5000))
+    return render_shift_report(ShiftRecord(7, 45, "2027-01-02", 3, [*outcomes], 4000, 5000))
 
 
 def test_the_page_tells_who_knew_from_who_did_not() -> None:
@@ -112,10 +121,10 @@ def test_incidents_that_somebody_ran_away_from_count() -> None:
 
 
 def test_the_page_says_why_a_night_ended_early_and_shows_its_income() -> None:
-    closed = Night(
+    closed = ShiftRecord(
         7, 45, "2027-01-02", 3, [DONE], 4000, 5000, [[9, 9], [4, 9], [0, 9]], 60.0, "the cluster was deleted"
     )
-    text = page(closed)
+    text = render_shift_report(closed)
     assert "**It ended early, and nobody could sell any more: the cluster was deleted.**" in text
     assert "`█▄·`" in text
 
@@ -138,37 +147,36 @@ def test_what_was_missed_in_any_way_gets_its_cure(how: dict[str, Any]) -> None:
 def test_no_cure_is_given_for_what_went_well_nor_for_a_night_that_is_graded() -> None:
     assert "psql" not in night(DONE)
     assert "--missed" not in night(DONE)
-    assert "psql" not in page(Night(7, 45, "2027-01-02", 3, [replace(DONE, fixed=False)]), is_graded=True)
-
-
-LOST = [Outcome("report", "recipes", 1.0, 1.0, False), Outcome("read only", "loyalty", 1.0, 1.0, False)]
+    assert "psql" not in render_shift_report(
+        ShiftRecord(7, 45, "2027-01-02", 3, [replace(DONE, fixed=False)]), is_graded=True
+    )
 
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_what_was_missed_comes_again_with_other_programs(seed: int) -> None:
-    planned = plan_again(Night(7, 45, "2027-01-02", 5, [DONE, *LOST]), seed)
+    planned = plan_replay(ShiftRecord(7, 45, "2027-01-02", 5, [DONE, *LOST]), seed)
     assert sorted(each.incident.name for each in planned) == ["read only", "report"]
-    assert all(each.program in set(each.incident.programs) - {"recipes", "loyalty"} for each in planned)
+    assert all(each.program in set(each.incident.suspects) - {"recipes", "loyalty"} for each in planned)
 
 
 def test_what_a_second_night_never_got_to_is_still_missed(tmp_path: Path) -> None:
     shop: Any = NeverReady(tmp_path)
-    planned = plan_again(Night(7, 45, "2027-01-02", 5, [replace(DONE, fixed=False), *LOST]), 1)
-    Duty(shop, 1, 0.001, print, list).run(planned, again=True)
-    kept = lately(Home(tmp_path))
+    planned = plan_replay(ShiftRecord(7, 45, "2027-01-02", 5, [replace(DONE, fixed=False), *LOST]), 1)
+    ShiftRunner(shop, 1, 0.001, print, list).run(planned, again=True)
+    kept = load_recent_shift(Home(tmp_path))
     assert kept is not None
-    assert sorted(replace(kept, outcomes=[DONE]).missed()) == ["read only", "report"]
-    assert "what was missed before" in page(kept)
+    assert sorted(replace(kept, outcomes=[DONE]).missed_incidents()) == ["read only", "report"]
+    assert "what was missed before" in render_shift_report(kept)
 
 
 def test_a_record_with_an_unknown_incident_is_no_night(tmp_path: Path) -> None:
-    keep(Home(tmp_path), Night(7, 45, "2027-01-02", 5, [replace(DONE, name="flood")]))
-    assert lately(Home(tmp_path)) is None
+    save_shift(Home(tmp_path), ShiftRecord(7, 45, "2027-01-02", 5, [replace(DONE, name="flood")]))
+    assert load_recent_shift(Home(tmp_path)) is None
 
 
 def test_tablets_that_were_cut_off_do_not_keep_their_other_connection() -> None:
     used: list[Mock] = []
-    tablets, first = ReadsElsewhere(Mock, used.append), object()
+    tablets, first = SeparateConnectionQuery(Mock, used.append), object()
     for selling in (first, first, object()):
         tablets(selling)
     assert used[0] is used[1] is not used[2]

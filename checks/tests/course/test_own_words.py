@@ -15,31 +15,31 @@ from aurora_lab.cli.teaching.building import handout_command
 from aurora_lab.course import notebooks
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.own_words import (
-    TABLE,
-    file_name,
-    key_of,
-    lessons_with,
-    numbered,
-    own_words,
-    table,
-    write_own,
+    WORD_TABLE_FILE,
+    build_word_substitution,
+    derive_learner_key,
+    derive_numbered_key,
+    lessons_with_variants,
+    load_word_table,
+    submission_file_name,
+    write_lesson_variant,
 )
-from aurora_lab.course.places import Places, find_places
+from aurora_lab.course.places import CoursePaths, find_places
 from aurora_lab.grader.grade import Options, grade_batch
 
 PLACES = find_places()
-LESSONS = lessons_with(PLACES.checks)
-KEYS = [key_of("a seed", f"learner {number}") for number in range(20)]
+LESSONS = lessons_with_variants(PLACES.checks)
+KEYS = [derive_learner_key("a seed", f"learner {number}") for number in range(20)]
 
 
-def texts(places: Places, lesson: str) -> str:
-    files = [places.lesson(lesson), *places.check_files(lesson), places.checks / "looks.py"]
+def texts(places: CoursePaths, lesson: str) -> str:
+    files = [places.notebook_path(lesson), *places.check_files(lesson), places.checks / "looks.py"]
     return "\n".join(path.read_text(encoding="utf-8") for path in files)
 
 
 @pytest.mark.parametrize("lesson", LESSONS)
 def test_the_other_words_are_not_in_the_lesson(lesson: str) -> None:
-    lines = tomllib.loads((PLACES.checks / TABLE).read_text(encoding="utf-8"))[lesson]
+    lines = tomllib.loads((PLACES.checks / WORD_TABLE_FILE).read_text(encoding="utf-8"))[lesson]
     text = re.sub(r'"image/png": "[^"]*"', "", texts(PLACES, lesson))
     for ours, *others in lines:
         for word in ours.split():
@@ -51,41 +51,41 @@ def test_the_other_words_are_not_in_the_lesson(lesson: str) -> None:
 
 
 def test_no_lesson_has_the_names_that_learners_get() -> None:
-    known = table(PLACES.checks / TABLE)
+    known = load_word_table(PLACES.checks / WORD_TABLE_FILE)
     text = "".join(texts(PLACES, lesson) for lesson in LESSONS)
     there = set(re.findall("[a-z0-9]+", re.sub(r'"image/png": "[^"]*"', "", text).lower()))
     others = {word for lines in known.lessons.values() for line in lines for forms in line for word in forms}
     names = {form for name in known.names for form in (name, f"{name}s")}
     assert names & (there | others) == set()
     assert len(names) == 2 * len(known.names)
-    assert set(known.instead_of) == set(LESSONS)
+    assert set(known.replaced_words) == set(LESSONS)
 
 
 @pytest.mark.parametrize("lesson", LESSONS)
 def test_twenty_learners_have_many_sets_of_words(lesson: str) -> None:
-    handed_out = notebooks.read(PLACES.lesson(lesson))
+    handed_out = notebooks.read(PLACES.notebook_path(lesson))
     whole = "\n".join(cell.source for cell in handed_out.cells)
-    assert len({own_words(PLACES.checks, lesson, key)(whole) for key in KEYS}) >= 4
+    assert len({build_word_substitution(PLACES.checks, lesson, key)(whole) for key in KEYS}) >= 4
 
 
 def test_case_and_longer_words_stay_as_they_are(tmp_path: Path) -> None:
     names = 'names = { instead_of = { 05 = "library" }, each = "kite" }'
-    (tmp_path / TABLE).write_text(f'05 = [["library", "museum"]]\n{names}')
-    key = next(key for key in KEYS if own_words(tmp_path, "05", key)("library") == "museum")
-    change = own_words(tmp_path, "05", key)
+    (tmp_path / WORD_TABLE_FILE).write_text(f'05 = [["library", "museum"]]\n{names}')
+    key = next(key for key in KEYS if build_word_substitution(tmp_path, "05", key)("library") == "museum")
+    change = build_word_substitution(tmp_path, "05", key)
     assert (
         change("library-1 Library LIBRARY libraries library_2") == "museum-1 Museum MUSEUM libraries museum_2"
     )
     assert change(change("a library, a museum")) == "a library, a museum"
-    assert own_words(tmp_path, "07", key)("library") == "library"
+    assert build_word_substitution(tmp_path, "07", key)("library") == "library"
 
 
 @pytest.mark.parametrize("lesson", LESSONS)
 def test_the_checks_can_still_be_read(lesson: str, tmp_path: Path) -> None:
-    own = Places(tmp_path)
-    write_own(PLACES, lesson, KEYS[0], own)
-    assert list(load_lesson(own.check_file(lesson)).exercises) == list(
-        load_lesson(PLACES.check_file(lesson)).exercises
+    own = CoursePaths(tmp_path)
+    write_lesson_variant(PLACES, lesson, KEYS[0], own)
+    assert list(load_lesson(own.checks_path(lesson)).exercises) == list(
+        load_lesson(PLACES.checks_path(lesson)).exercises
     )
 
 
@@ -95,11 +95,11 @@ def test_a_class_is_handed_out_with_names_of_their_own(tmp_path: Path) -> None:
     target = tmp_path / "class"
     done = CliRunner().invoke(handout_command, [str(target), "--roster", str(roster), "--seed", "autumn"])
     assert "a course for each of 2 learners" in done.output
-    ann, ben = Places(target / "Ann Smith"), Places(target / "Ben Okafor")
+    ann, ben = CoursePaths(target / "Ann Smith"), CoursePaths(target / "Ben Okafor")
     assert texts(ann, "05") != texts(ben, "05")
     assert texts(ann, "04") == texts(ben, "04")
-    assert not list(target.rglob(TABLE))
-    without = CliRunner().invoke(main, ["grade", str(ann.lesson("05"))])
+    assert not list(target.rglob(WORD_TABLE_FILE))
+    without = CliRunner().invoke(main, ["grade", str(ann.notebook_path("05"))])
     assert "have names of the learner's own. Grade with the --roster and the --seed" in without.output
 
 
@@ -110,8 +110,8 @@ def test_a_seed_needs_a_roster(tmp_path: Path) -> None:
 
 
 def solved(lesson: str, key: str, folder: Path) -> Path:
-    change = own_words(PLACES.checks, lesson, key)
-    notebook = notebooks.read(PLACES.source(lesson).with_suffix(".ipynb"))
+    change = build_word_substitution(PLACES.checks, lesson, key)
+    notebook = notebooks.read(PLACES.source_path(lesson).with_suffix(".ipynb"))
     for cell in notebook.cells:
         cell.source = change(cell.source)
     path = folder / "solved.ipynb"
@@ -124,11 +124,11 @@ def solved(lesson: str, key: str, folder: Path) -> Path:
 @pytest.mark.parametrize("lesson", LESSONS)
 def test_only_ones_own_answers_earn_points(lesson: str, tmp_path: Path) -> None:
     """Graded as the command does it, which gives its copies these names."""
-    mine, neighbour = (numbered(KEYS[number], number) for number in (0, 1))
+    mine, neighbour = (derive_numbered_key(KEYS[number], number) for number in (0, 1))
     copies = []
     for number, key in enumerate((mine, neighbour)):
         (tmp_path / str(number)).mkdir()
-        copy = tmp_path / str(number) / file_name(lesson, mine)
+        copy = tmp_path / str(number) / submission_file_name(lesson, mine)
         copies.append(solved(lesson, key, tmp_path).rename(copy))
     own, copied = grade_batch(copies, Options(runtime="embedded", seconds=600)).results
     assert [(item.item, item.seen) for item in own if not item.passed] == []

@@ -14,17 +14,17 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.course.checker import CHECK_BROKE
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.region_view import RegionView
+from aurora_lab.course.verdicts import CHECK_CRASHED
 from aurora_lab.grader import grade as grading
 from support import slips
 from support.lesson_sources import skip_without_mysql
 from support.local_region import local_region
 
 PLACES = find_places()
-LESSONS = {number: load_lesson(PLACES.check_file(number)) for number in PLACES.numbers()}
+LESSONS = {number: load_lesson(PLACES.checks_path(number)) for number in PLACES.lesson_numbers()}
 LOOKS = importlib.import_module(f"{LESSONS['00']['00.2'].check.__module__.partition('.')[0]}.looks")
 EXERCISES = [(number, exercise) for number, lesson in LESSONS.items() for exercise in lesson.exercises]
 
@@ -79,7 +79,7 @@ def test_a_card_names_what_is_wrong_with_a_number(typed: object, named: str) -> 
 
 def test_a_renamed_cluster_is_named_and_the_advice_helps() -> None:
     with local_region() as region:
-        view, name = RegionView.of(region.home), region.cluster(0, prefix="tickets")
+        view, name = RegionView.from_home(region.home), region.cluster(0, prefix="tickets")
         region.rds.modify_db_cluster(
             DBClusterIdentifier=name, NewDBClusterIdentifier="office", ApplyImmediately=True
         )
@@ -127,7 +127,7 @@ def slipped(tmp_path_factory: pytest.TempPathFactory) -> Tried:
             patch.setenv("PYTHONPATH", str(Path(slips.__file__).parents[1]))
             patch.setenv(slips.FILE, str(file))
             options = grading.Options(runtime="embedded", scale=50.0, cell_seconds=90.0)
-            grading.grade(PLACES.source(number).with_suffix(".ipynb"), options)
+            grading.grade(PLACES.source_path(number).with_suffix(".ipynb"), options)
         return [json.loads(line) for line in file.read_text().splitlines()]
 
     return run
@@ -149,7 +149,7 @@ def is_true(verdict: dict[str, Any]) -> bool:
     if verdict["slip"] == slips.RENAMED:
         return bool(name == "renamed")
     if verdict["slip"] == slips.AGAIN:
-        blamed = {CHECK_BROKE, *LESSONS[exercise[:2]][exercise].wrong}
+        blamed = {CHECK_CRASHED, *LESSONS[exercise[:2]][exercise].wrong}
         return name not in blamed - AFTER_A_SECOND_RUN.get(exercise, set())
     return (
         name in ABOUT_THE_FORM | NAMES_THE_SLIP.get(exercise, set())

@@ -14,9 +14,9 @@ from uuid import UUID
 import pytest
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.answers import restore
+from aurora_lab.course.answers import merge_answers
+from aurora_lab.course.lesson_source import strip_solution_markers
 from aurora_lab.course.places import find_places
-from aurora_lab.course.source import only_solution
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.submissions import alike as module
 from aurora_lab.grader.submissions.alike import alike
@@ -28,9 +28,12 @@ Answers = Mapping[str, str]
 
 
 def solution(lesson: str) -> Answers:
-    solved = notebooks.read(PLACES.source(lesson).with_suffix(".ipynb"))
-    blocks = restore(solved, notebooks.read(PLACES.lesson(lesson)))
-    return {each.exercise: "\n".join(only_solution(cell.source) for cell in each.answer) for each in blocks}
+    solved = notebooks.read(PLACES.source_path(lesson).with_suffix(".ipynb"))
+    blocks = merge_answers(solved, notebooks.read(PLACES.notebook_path(lesson)))
+    return {
+        each.exercise: "\n".join(strip_solution_markers(cell.source) for cell in each.answer)
+        for each in blocks
+    }
 
 
 SOLVED = solution("05")
@@ -64,7 +67,7 @@ def test_three_that_are_the_same_but_for_numbers_and_layout_are_one_group(others
     assert "in 05.1, 05.2, 05.3" in said
 
 
-@pytest.mark.parametrize("lesson", PLACES.numbers())
+@pytest.mark.parametrize("lesson", PLACES.lesson_numbers())
 def test_the_obvious_answers_are_nobodys(lesson: str) -> None:
     assert found(dict.fromkeys(("Ann", "Bo"), solution(lesson)), lesson) == []
 

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.answers import text
+from aurora_lab.course.answer_transcript import format_outputs
 from aurora_lab.course.exercises import Copied, Mistake
 from aurora_lab.course.places import find_places
 from aurora_lab.grader.copied import CopiedValues
@@ -29,13 +29,15 @@ SESSIONS = """pid   program    state                blocked_by  query
 DIARY = " {}+00 | Pat | delete from loans"
 THEIRS, OURS = "cr0ygkjdf3lq", "ce3jm9y4eno1"
 
+LONG = pytest.mark.ci("copied pids and times", unless="aurora_lab/grader/")
+
 
 class Region:
     """A region with one cluster, as a check sees it."""
 
     info = SimpleNamespace(region="us-west-2")
 
-    def there(self, _region: str) -> Region:
+    def in_region(self, _region: str) -> Region:
         return self
 
     def status(self) -> dict[str, Any]:
@@ -133,11 +135,11 @@ def test_nothing_else_is_changed() -> None:
 def handed_in(folder: Path, exercise: str, answer: Callable[[str], str]) -> Path:
     """A solved notebook with its outputs, and an answer that's made of them."""
     lesson = exercise[:2]
-    notebook = notebooks.read(PLACES.source(lesson).with_suffix(".ipynb"))
-    printed = "\n".join(text(cell.get("outputs", ())) for cell in notebook.cells)
+    notebook = notebooks.read(PLACES.source_path(lesson).with_suffix(".ipynb"))
+    printed = "\n".join(format_outputs(cell.get("outputs", ())) for cell in notebook.cells)
     cell = next(each for each in notebook.cells if each.id == f"answer-{exercise.replace('.', '-')}")
     cell.source = answer(printed)
-    path = folder / PLACES.lesson(lesson).name
+    path = folder / PLACES.notebook_path(lesson).name
     path.write_text(notebooks.dumps(notebook), encoding="utf-8")
     return path
 
@@ -172,9 +174,6 @@ def by_time(seconds: int) -> Callable[[str], str]:
         return f"rds.restore_db_cluster_to_point_in_time(DBClusterIdentifier={call})\nfriday.add()"
 
     return answer
-
-
-LONG = pytest.mark.ci("copied pids and times", unless="aurora_lab/grader/")
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.course.places import VARIABLE, find_places
+from aurora_lab.course.places import COURSE_ENV_VAR, find_places
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.submissions import kept
 from aurora_lab.grader.submissions.counting import counted, exercises_of
@@ -84,7 +84,7 @@ def test_a_check_that_cannot_be_loaded_stops_all_before_it_begins(
         )
     check = course / "checks" / "lesson_00" / "e01_version.py"
     check.write_text(change(check.read_text()))
-    monkeypatch.setenv(VARIABLE, str(course))
+    monkeypatch.setenv(COURSE_ENV_VAR, str(course))
     read_again()
     before = {path: path.read_bytes() for path in grades.rglob("*.*")}
     (taught.folder / "class" / "new.ipynb").write_text("{")

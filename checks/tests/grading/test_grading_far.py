@@ -51,7 +51,11 @@ def test_the_workers_grade_and_the_grades_are_here(tmp_path: Path, scheduler: st
     for number in range(11):  # more than one worker takes at a time
         folder = tmp_path / "class" / f"learner{number:02}"
         folder.mkdir(parents=True)
-        lesson = find_places().lesson("00") if number else find_places().source("00").with_suffix(".ipynb")
+        lesson = (
+            find_places().notebook_path("00")
+            if number
+            else find_places().source_path("00").with_suffix(".ipynb")
+        )
         shutil.copy(lesson, folder)
     done = CliRunner().invoke(main, ["grade", str(tmp_path / "class"), "--on", scheduler])
     assert done.exit_code == 0, done.output
@@ -65,7 +69,7 @@ def test_a_scheduler_without_workers_is_not_waited_for_in_silence(
 ) -> None:
     monkeypatch.setattr("aurora_lab.grader.far.TOLD_SECONDS", 0.2)
     monkeypatch.setattr("aurora_lab.grader.far.WORKERS_SECONDS", 0.6)
-    shutil.copy(find_places().lesson("00"), tmp_path)
+    shutil.copy(find_places().notebook_path("00"), tmp_path)
     done = CliRunner().invoke(main, ["grade", str(tmp_path), "--on", scheduler])
     assert done.exit_code == 1
     told, ended = done.output.strip().splitlines()[-2:]
@@ -78,7 +82,7 @@ def test_a_scheduler_without_workers_is_not_waited_for_in_silence(
 
 def test_where_nobody_answers_one_sentence_says_so(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("aurora_lab.grader.far.CONNECT_SECONDS", 1)
-    shutil.copy(find_places().lesson("00"), tmp_path)
+    shutil.copy(find_places().notebook_path("00"), tmp_path)
     done = CliRunner().invoke(main, ["grade", str(tmp_path), "--on", "tcp://127.0.0.1:9"])
     assert done.exit_code == 1
     assert "No Dask scheduler answers at tcp://127.0.0.1:9" in done.output

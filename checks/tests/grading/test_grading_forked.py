@@ -70,7 +70,7 @@ def place(shared: Shared) -> Iterator[Guest]:
         except SandboxError:
             sandbox = choose("limits", shared)
         stack.callback(sandbox.close)
-        guest = Guest(region, sandbox, load_lesson(find_places().check_file("05")))
+        guest = Guest(region, sandbox, load_lesson(find_places().checks_path("05")))
         stack.callback(guest.close)
         yield guest
 

@@ -22,7 +22,7 @@ ASK = "import boto3; assert boto3.client('rds').describe_db_clusters()['DBCluste
 @pytest.mark.ci("another user runs this checkout", every=1)
 def test_another_user_without_namespaces_is_the_regions_guest(shared: Shared) -> None:
     skip_unless_let_in()
-    lesson = load_lesson(find_places().check_file("00"))
+    lesson = load_lesson(find_places().checks_path("00"))
     with (
         fresh_region(GRADING_SCALE, "embedded", shared) as region,
         closing(KeptSandbox(spare_user(), namespaces=False, shared=shared)) as sandbox,

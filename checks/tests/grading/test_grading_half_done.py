@@ -13,9 +13,9 @@ from typing import Any
 import pytest
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.answers import handing_over, solved_blocks
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.places import VARIABLE, find_places
+from aurora_lab.course.places import COURSE_ENV_VAR, find_places
+from aurora_lab.course.solution_fallback import build_handover_cell, load_solution_blocks
 from aurora_lab.grader.grade import Options
 from aurora_lab.grader.items import BY_CHECKPOINT
 from aurora_lab.grader.many import grade_class
@@ -31,18 +31,19 @@ def handed_in(
     folder: Path,
     lesson: str,
     answered: Collection[str],
-    answer: Callable[[Any, str], None] = notebooks.fill_in,
+    answer: Callable[[Any, str], None] = notebooks.set_checkpoint_answer,
 ) -> Path:
     """A learner's notebook with the solutions of some exercises; `answer` puts one into its cell."""
     solved = {
-        cell.id: cell.source for cell in notebooks.read(PLACES.source(lesson).with_suffix(".ipynb")).cells
+        cell.id: cell.source
+        for cell in notebooks.read(PLACES.source_path(lesson).with_suffix(".ipynb")).cells
     }
-    notebook = notebooks.read(PLACES.lesson(lesson))
+    notebook = notebooks.read(PLACES.notebook_path(lesson))
     for cell in notebook.cells:
-        if notebooks.mark(cell).get("exercise") in answered:
+        if notebooks.cell_mark(cell).get("exercise") in answered:
             answer(cell, solved[cell.id])
     folder.mkdir(exist_ok=True)
-    path = folder / PLACES.lesson(lesson).name
+    path = folder / PLACES.notebook_path(lesson).name
     path.write_text(notebooks.dumps(notebook), encoding="utf-8")
     return path
 
@@ -67,7 +68,7 @@ def test_a_first_try_that_ended_in_an_error_costs_nothing(tmp_path: Path) -> Non
     notebook = handed_in(tmp_path / "ann", "05", ["05.1"], by_hand)
     read = notebooks.read(notebook)
     place = next(number for number, cell in enumerate(read.cells) if cell.id == "answer-05-1")
-    read.cells.insert(place, notebooks.code("rds.create_db_clutser()", "a-first-try"))
+    read.cells.insert(place, notebooks.new_code_cell("rds.create_db_clutser()", "a-first-try"))
     notebook.write_text(notebooks.dumps(read), encoding="utf-8")
     (graded,) = grade_class([notebook], Options(until="05.1", runtime="embedded"), 1)
     (result,) = graded.results
@@ -108,11 +109,11 @@ def test_one_mistake_costs_one_exercise(tmp_path: Path, runtime: str) -> None:
 def test_answers_that_the_rest_of_a_lesson_does_without_are_forgotten() -> None:
     """10.6 begins with what 10.5 has found; a function of lesson 11 writes down what 11.3 asks for."""
     for number, secret in {"10.6": ["visits"], "11.4": [], "16.4": ["cause_1", "cause_2", "cause_3"]}.items():
-        lesson = load_lesson(PLACES.check_file(number[:2]))
-        handed_out = notebooks.read(PLACES.lesson(number[:2]))
-        solved = solved_blocks(PLACES, number[:2], handed_out, str)
+        lesson = load_lesson(PLACES.checks_path(number[:2]))
+        handed_out = notebooks.read(PLACES.notebook_path(number[:2]))
+        solved = load_solution_blocks(PLACES, number[:2], handed_out, str)
         count = [block.exercise for block in solved].index(number)
-        assert f"'{number[:2]}', {secret!r}, " in handing_over(lesson, solved, count, solved).source
+        assert f"'{number[:2]}', {secret!r}, " in build_handover_cell(lesson, solved, count, solved).source
 
 
 def test_without_solutions_it_says_from_what_a_mistake_follows(
@@ -122,7 +123,7 @@ def test_without_solutions_it_says_from_what_a_mistake_follows(
     for name in ("lessons", "checks"):
         shutil.copytree(PLACES.root / name, course / name, ignore=shutil.ignore_patterns("tests"))
     notebook = handed_in(tmp_path / "ann", "05", ["05.2"], by_hand)
-    monkeypatch.setenv(VARIABLE, str(course))
+    monkeypatch.setenv(COURSE_ENV_VAR, str(course))
     (graded,) = grade_class([notebook], Options(until="05.3", runtime="embedded"), 1)
     first, second, third = graded.results
     assert [item.passed for item in graded.results] == [False] * 3
@@ -133,10 +134,10 @@ def test_without_solutions_it_says_from_what_a_mistake_follows(
 
 @pytest.mark.timeout(900)  # as a lesson's proof
 @pytest.mark.ci("an early mistake in each lesson", unless="checks/lesson_")
-@pytest.mark.parametrize("lesson", PLACES.numbers())
+@pytest.mark.parametrize("lesson", PLACES.lesson_numbers())
 def test_an_early_mistake_costs_one_exercise_in_each_lesson(lesson: str, tmp_path: Path) -> None:
     skip_without_mysql(lesson)
-    exercises = list(load_lesson(PLACES.check_file(lesson)).exercises)
+    exercises = list(load_lesson(PLACES.checks_path(lesson)).exercises)
     answered = [name for name in exercises if name != exercises[1]]
     (graded,) = grade_class(
         [handed_in(tmp_path / "ann", lesson, answered, by_hand)], Options(runtime="embedded"), 1
@@ -147,11 +148,11 @@ def test_an_early_mistake_costs_one_exercise_in_each_lesson(lesson: str, tmp_pat
 
 @pytest.mark.timeout(900)  # three runs of a lesson
 @pytest.mark.ci("notebooks answered in part", unless="checks/lesson_")
-@pytest.mark.parametrize("lesson", PLACES.numbers())
+@pytest.mark.parametrize("lesson", PLACES.lesson_numbers())
 def test_only_what_was_answered_passes(lesson: str, tmp_path: Path) -> None:
     """An exercise whose check is content with what the lesson's own cells did would pass here."""
     skip_without_mysql(lesson)
-    exercises = list(load_lesson(PLACES.check_file(lesson)).exercises)
+    exercises = list(load_lesson(PLACES.checks_path(lesson)).exercises)
     counts = sorted({0, 2, len(exercises) // 2})
     paths = [handed_in(tmp_path / f"{count}", lesson, exercises[:count], by_hand) for count in counts]
     found = grade_class(paths, Options(scale=1000.0, runtime="embedded"), 2)

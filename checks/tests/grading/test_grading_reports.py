@@ -67,9 +67,9 @@ def test_the_command_grades_what_cannot_be_read(tmp_path: Path) -> None:
     paths = [str(tmp_path / name) for name in ("05_one.ipynb", "two.ipynb")]
     for path in paths:
         Path(path).write_text("{")
-    (tmp_path / "05_empty.ipynb").write_text(notebooks.dumps(notebooks.new()))
+    (tmp_path / "05_empty.ipynb").write_text(notebooks.dumps(notebooks.new_notebook()))
     (tmp_path / "essay.ipynb").write_text(
-        json.dumps({**notebooks.new(), "cells": [notebooks.prose("Hi", "a")]})
+        json.dumps({**notebooks.new_notebook(), "cells": [notebooks.new_markdown_cell("Hi", "a")]})
     )
     done = CliRunner().invoke(main, ["grade", str(tmp_path), "--report", str(tmp_path / "r")])
     assert done.exit_code == 1
@@ -97,7 +97,7 @@ def test_a_notebook_whose_process_is_lost_does_not_take_the_others_with_it(
     paths = [tmp_path / f"05_{name}.ipynb" for name in "abc"]
     for path in paths:
         path.write_text("{")
-    monkeypatch.setattr("aurora_lab.grader.grade.LARGEST_BYTES", 1)
+    monkeypatch.setattr("aurora_lab.grader.grade.MAX_NOTEBOOK_BYTES", 1)
     paths[1].unlink()
     told: list[str] = []
     found = grade_class(
@@ -176,7 +176,7 @@ def test_ctrl_c_keeps_what_is_whole_and_the_next_run_does_the_rest(tmp_path: Pat
     tmp_path.chmod(0o755)
     for name in "abcdef":
         (tmp_path / "class" / name).mkdir(parents=True)
-        shutil.copy(find_places().source("00").with_suffix(".ipynb"), tmp_path / "class" / name)
+        shutil.copy(find_places().source_path("00").with_suffix(".ipynb"), tmp_path / "class" / name)
     command = [sys.executable, "-m", "aurora_lab.cli", "grade", "class", "--report", "grades", "--jobs", "1"]
     environ = {**os.environ, "TMPDIR": str(tmp_path)}
     first = subprocess.Popen(

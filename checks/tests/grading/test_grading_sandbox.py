@@ -123,7 +123,7 @@ def job(sandbox: Sandbox, folder: Path, *command: str, **more: Any) -> Job:
 def test_a_kernel_sees_its_region_and_little_else(sandbox: Sandbox, folder: Path) -> None:
     (folder / "secret").write_text(SECRET)
     places = find_places()
-    hidden = [str(folder / "secret"), str(places.solutions), str(places.check_file("05")), "/etc/shadow"]
+    hidden = [str(folder / "secret"), str(places.solutions), str(places.checks_path("05")), "/etc/shadow"]
     with closing(Speaker("region")) as region, closing(Speaker("other")) as other:
         bridge = Bridge(folder / "b", [("127.0.0.1", region.port)]) if sandbox.own_network else None
         out = folder / "share" / "seen.json"

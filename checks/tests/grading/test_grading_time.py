@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.course.checker import TOO_SLOW
+from aurora_lab.course.verdicts import TOO_SLOW
 from aurora_lab.emulator.runtime import timeouts
 from aurora_lab.grader import kernel as kernels
 from aurora_lab.grader import many as grading

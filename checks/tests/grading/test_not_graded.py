@@ -15,8 +15,8 @@ from click.testing import CliRunner
 
 from aurora_lab.cli.main import main
 from aurora_lab.course import notebooks
-from aurora_lab.course.checker import CHECK_BROKE
-from aurora_lab.course.places import VARIABLE, Places, find_places
+from aurora_lab.course.places import COURSE_ENV_VAR, CoursePaths, find_places
+from aurora_lab.course.verdicts import CHECK_CRASHED
 from aurora_lab.grader import many
 from aurora_lab.grader.grade import Batch, Options, Result
 from aurora_lab.grader.many import grade_class
@@ -28,7 +28,7 @@ from support.running import ran
 
 CRASH = "This check itself failed (KeyError: 'Status')."
 SOLVED = results("00", 6)
-CRASHED = [*SOLVED[:5], replace(results("00", 5)[5], name=CHECK_BROKE, seen=CRASH, error=CRASH)]
+CRASHED = [*SOLVED[:5], replace(results("00", 5)[5], name=CHECK_CRASHED, seen=CRASH, error=CRASH)]
 VERSION = 'version = found["DBEngineVersions"][0]["EngineVersion"]'
 
 
@@ -92,7 +92,7 @@ def store_as_earlier_release(taught: GradedClass, mistake: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("mistake", "points"), [(CHECK_BROKE, "6"), ("database-refused", "6"), ("no-cluster", "0")]
+    ("mistake", "points"), [(CHECK_CRASHED, "6"), ("database-refused", "6"), ("no-cluster", "0")]
 )
 def test_zeros_that_an_earlier_release_cached_after_a_crash_are_regraded(
     taught: GradedClass, monkeypatch: pytest.MonkeyPatch, mistake: str, points: str
@@ -106,7 +106,7 @@ def test_zeros_that_an_earlier_release_cached_after_a_crash_are_regraded(
 def test_cached_zeros_are_withdrawn_when_other_files_are_graded(
     taught: GradedClass, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    store_as_earlier_release(taught, CHECK_BROKE)
+    store_as_earlier_release(taught, CHECK_CRASHED)
     answered(taught.folder / "more" / "bo", "00", {})
     grader_returns(monkeypatch, SOLVED)
     output = taught.grade("--sandbox", "limits", given=["more"]).output
@@ -129,17 +129,17 @@ def test_points_shows_the_other_exercises_and_exits_with_1(
 
 
 @pytest.fixture
-def course(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Places:
+def course(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> CoursePaths:
     """A copy of the course that a test may break."""
     for name in ("lessons", "checks"):
         ignored = shutil.ignore_patterns("tests", "pictures")
         shutil.copytree(find_places().root / name, tmp_path / "course" / name, ignore=ignored)
-    monkeypatch.setenv(VARIABLE, str(tmp_path / "course"))
+    monkeypatch.setenv(COURSE_ENV_VAR, str(tmp_path / "course"))
     return find_places()
 
 
 @further.grading
-def test_pytest_reports_a_crashed_check_as_not_graded(course: Places, tmp_path: Path) -> None:
+def test_pytest_reports_a_crashed_check_as_not_graded(course: CoursePaths, tmp_path: Path) -> None:
     check = course.checks / "lesson_00" / "e01_version.py"
     check.write_text(check.read_text().replace("    return Passed(", "    1 / 0\n    return Passed("))
     path = answered(tmp_path / "ann", "00", {"00.1": VERSION})
@@ -153,13 +153,13 @@ def test_pytest_reports_a_crashed_check_as_not_graded(course: Places, tmp_path: 
 @further.grading
 @pytest.mark.parametrize("broken_by", ["lesson", "learner"])
 def test_failed_setup_cell_is_not_graded_unless_the_learner_broke_it(
-    course: Places, tmp_path: Path, broken_by: str
+    course: CoursePaths, tmp_path: Path, broken_by: str
 ) -> None:
-    lesson = notebooks.read(course.lesson("00"))
+    lesson = notebooks.read(course.notebook_path("00"))
     if broken_by == "lesson":
         first = next(cell for cell in lesson.cells if cell.cell_type == "code")
         first.source = f"raise OSError('no luck')\n{first.source}"
-        course.lesson("00").write_text(notebooks.dumps(lesson), encoding="utf-8")
+        course.notebook_path("00").write_text(notebooks.dumps(lesson), encoding="utf-8")
     path = answered(tmp_path / "ann", "00", {"00.1": f"{VERSION}\ndel rds, lab", "00.2": "rds"})
     (graded,) = grade_class([path], Options(until="00.2", runtime="embedded"), 1)
     if broken_by == "lesson":

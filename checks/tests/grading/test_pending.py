@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.checker import Verdict
 from aurora_lab.course.exercises import Exercise, Mistake, Passed, Pending
+from aurora_lab.course.lesson_source import strip_solution_markers
 from aurora_lab.course.places import find_places
-from aurora_lab.course.source import only_solution
+from aurora_lab.course.verdicts import Verdict
 from aurora_lab.emulator.runtime import timeouts
 from aurora_lab.grader import pending
 from aurora_lab.grader.grade import Options
@@ -20,6 +20,11 @@ from aurora_lab.grader.many import grade_class
 from aurora_lab.grader.pending import GRACE_SECONDS, STALL_SECONDS, Waiter
 from support import further
 from support.graded_class import answered
+
+CREATE = """rds.create_db_cluster(DBClusterIdentifier="first", Engine="aurora-postgresql",
+    MasterUsername="me", MasterUserPassword="first-steps-1")"""
+ADD = """rds.create_db_instance(DBInstanceIdentifier="first-1", DBClusterIdentifier="first",
+    Engine="aurora-postgresql", DBInstanceClass="db.t4g.medium")"""
 
 
 @dataclass
@@ -36,7 +41,7 @@ class FakeRegion:
     def status(self) -> dict[str, Any]:
         return {"region": "a", "regions": ["a", "b"], "clusters": [], "databases": [], "dsql": []}
 
-    def there(self, name: str) -> Any:
+    def in_region(self, name: str) -> Any:
         clusters = [{"id": "shop", "status": self.state, "instances": []}] if self.now < self.until else []
         status = self.status() | {"region": name, "clusters": clusters}
         return type("View", (), {"status": staticmethod(lambda: status)})
@@ -90,8 +95,8 @@ def test_stalled_operation_is_waited_for_once(monkeypatch: pytest.MonkeyPatch) -
 @pytest.mark.ci("lesson 05 without its extra and its last waiter", unless="aurora_lab/grader/pending.py")
 @pytest.mark.timeout(900)
 def test_skipped_extra_is_not_blamed_and_a_deletion_is_waited_for(tmp_path: Path) -> None:
-    cells = notebooks.read(find_places().source("05").with_suffix(".ipynb")).cells
-    marked = [(notebooks.mark(cell), only_solution(cell.source)) for cell in cells]
+    cells = notebooks.read(find_places().source_path("05").with_suffix(".ipynb")).cells
+    marked = [(notebooks.cell_mark(cell), strip_solution_markers(cell.source)) for cell in cells]
     answers = {mark["exercise"]: source for mark, source in marked if mark.get("role") == "answer"}
     del answers["05.7"]
     answers["05.8"] = answers["05.8"].replace("insert into", "-- insert into")
@@ -105,12 +110,6 @@ rds.delete_db_cluster(DBClusterIdentifier="library", SkipFinalSnapshot=True)"""
     assert "follows from" not in failed["05.8"]
 
 
-CREATE = """rds.create_db_cluster(DBClusterIdentifier="first", Engine="aurora-postgresql",
-    MasterUsername="me", MasterUserPassword="first-steps-1")"""
-ADD = """rds.create_db_instance(DBInstanceIdentifier="first-1", DBClusterIdentifier="first",
-    Engine="aurora-postgresql", DBInstanceClass="db.t4g.medium")"""
-
-
 @further.grading
 def test_answers_without_waiters_get_their_points(tmp_path: Path) -> None:
     """Without solutions, as in `points`. The cluster can only be deleted once the cell before has had its effect."""
@@ -119,7 +118,7 @@ def test_answers_without_waiters_get_their_points(tmp_path: Path) -> None:
     notebook = notebooks.read(path)
     place = next(number for number, cell in enumerate(notebook.cells) if cell.id == "answer-00-6")
     last = 'rds.delete_db_cluster(DBClusterIdentifier="first", SkipFinalSnapshot=True)'
-    notebook.cells.insert(place + 1, notebooks.code(last, "own"))
+    notebook.cells.insert(place + 1, notebooks.new_code_cell(last, "own"))
     path.write_text(notebooks.dumps(notebook), encoding="utf-8")
     (graded,) = grade_class([path], Options(runtime="embedded", solutions=False), 1)
     assert [item.exercise for item in graded.results if item.passed] == list(answers), graded

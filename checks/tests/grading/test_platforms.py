@@ -65,7 +65,9 @@ def test_a_busy_machine_gives_the_platform_no_score(
 
     monkeypatch.setattr(many, "grade_batch", too_slow)
     (tmp_path / FILES[platform]).write_text("of an earlier run")
-    done = GradedClass(tmp_path).grade("--results-for", platform, given=[str(find_places().lesson("00"))])
+    done = GradedClass(tmp_path).grade(
+        "--results-for", platform, given=[str(find_places().notebook_path("00"))]
+    )
     assert done.exit_code == 1
     assert "too busy" in done.output
     assert f"{platform} gets no results" in done.output

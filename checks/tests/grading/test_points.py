@@ -24,10 +24,10 @@ from playwright.sync_api import expect
 from aurora_lab.cli.authoring.handout import hand_out
 from aurora_lab.cli.main import main
 from aurora_lab.course import notebooks
-from aurora_lab.course.own_words import key_of, numbered, write_own
-from aurora_lab.course.places import VARIABLE, Places, find_places
-from aurora_lab.course.plaintext import to_text
-from aurora_lab.course.source import only_solution
+from aurora_lab.course.lesson_source import strip_solution_markers
+from aurora_lab.course.own_words import derive_learner_key, derive_numbered_key, write_lesson_variant
+from aurora_lab.course.places import COURSE_ENV_VAR, CoursePaths, find_places
+from aurora_lab.course.plaintext import notebook_to_text
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.runtime.processes import is_alive
@@ -43,8 +43,8 @@ pytestmark = pytest.mark.timeout(600)
 PLACES = find_places()
 POINTS = [sys.executable, "-m", "aurora_lab.cli", "points"]
 SOLVED = {
-    item.id: only_solution(item.source)
-    for item in notebooks.read(PLACES.source("00").with_suffix(".ipynb")).cells
+    item.id: strip_solution_markers(item.source)
+    for item in notebooks.read(PLACES.source_path("00").with_suffix(".ipynb")).cells
 }
 VERSION = 'version = found["DBEngineVersions"][0]["EngineVersion"]'
 WHO = "psql -h $WRITER -Atc 'select aurora_db_instance_identifier()'"
@@ -64,13 +64,13 @@ class Learner:
         self, changed: Mapping[str, str], below: Mapping[str, Sequence[str]] = {}, lesson: Path | None = None
     ) -> Path:
         """A lesson with other code in some cells, and with new cells below some, by their ids."""
-        lesson = lesson or PLACES.lesson("00")
+        lesson = lesson or PLACES.notebook_path("00")
         notebook = notebooks.read(lesson)
         cells, notebook.cells = notebook.cells, []
         for item in cells:
             item.source = changed.get(item.id, item.source)
             added = enumerate(below.get(item.id, ()))
-            notebook.cells += [item, *(notebooks.code(text, f"{item.id}-{n}") for n, text in added)]
+            notebook.cells += [item, *(notebooks.new_code_cell(text, f"{item.id}-{n}") for n, text in added)]
         path = self.folder / "notebooks" / lesson.name
         path.write_text(notebooks.dumps(notebook), encoding="utf-8")
         return path
@@ -110,7 +110,7 @@ def learner() -> Iterator[Learner]:
 
 
 def id_of(words: str) -> str:
-    return next(item.id for item in notebooks.read(PLACES.lesson("00")).cells if words in item.source)
+    return next(item.id for item in notebooks.read(PLACES.notebook_path("00")).cells if words in item.source)
 
 
 @pytest.mark.user
@@ -137,7 +137,7 @@ def test_what_was_green_earns_its_point_wherever_it_stands(learner: Learner) -> 
             ],
         },
     )
-    cards = learner.cards("0", **{VARIABLE: str(learner.folder / "course")})
+    cards = learner.cards("0", **{COURSE_ENV_VAR: str(learner.folder / "course")})
     assert cards["00_start_here.ipynb"] == "✓ 00_start_here.ipynb would get 6 of 6 points.", cards
     assert cards["00.2"] == "✓ 00.2 Fix it: 1 of 1 point"
     assert not (learner.folder / "home").exists()
@@ -177,7 +177,7 @@ def test_a_text_that_was_saved_after_the_notebook_is_what_is_tried(learner: Lear
     path = learner.saves({})
     untouched = learner.asks()
     assert (untouched.stderr, untouched.stdout.count("no answer in the notebook")) == ("", 6)
-    written = to_text(notebooks.read(path), "00").replace("version = ...", VERSION)
+    written = notebook_to_text(notebooks.read(path), "00").replace("version = ...", VERSION)
     path.with_suffix(".py").write_text(written, encoding="utf-8")
     assert "would get 1 of 6 points" in learner.cards("00")["00_start_here.py"]
 
@@ -185,15 +185,15 @@ def test_a_text_that_was_saved_after_the_notebook_is_what_is_tried(learner: Lear
 @pytest.mark.ci("points in a course of one's own", unless="aurora_lab/cli/learning/points")
 @pytest.mark.parametrize("course", ["own", "original"])
 def test_a_lesson_with_words_of_ones_own_is_tried_with_them(learner: Learner, course: str) -> None:
-    own = Places(learner.folder / "own")
-    write_own(PLACES, "05", numbered(key_of("autumn", "ann"), 3), own)
+    own = CoursePaths(learner.folder / "own")
+    write_lesson_variant(PLACES, "05", derive_numbered_key(derive_learner_key("autumn", "ann"), 3), own)
     (name,) = set(re.findall(r'CLUSTER = "(\w+)"', (own.checks / "lesson_05" / "looks.py").read_text()))
     assert name != "library"
     answer = f"""rds.create_db_cluster(DBClusterIdentifier="{name}", Engine="aurora-postgresql", DatabaseName="{name}",
     MasterUsername=os.environ["PGUSER"], MasterUserPassword=os.environ["PGPASSWORD"])
 rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="{name}")"""
-    path = learner.saves({"answer-05-1": answer}, lesson=own.lesson("05"))
-    cards = learner.cards(str(path), **{VARIABLE: str((own if course == "own" else PLACES).root)})
+    path = learner.saves({"answer-05-1": answer}, lesson=own.notebook_path("05"))
+    cards = learner.cards(str(path), **{COURSE_ENV_VAR: str((own if course == "own" else PLACES).root)})
     assert "".join(card[0] for card in cards.values()) == f"✓{'○' * (len(cards) - 2)}•", cards
 
 
@@ -213,7 +213,7 @@ def test_what_cannot_be_tried_is_one_sentence(
     learner: Learner, words: list[str], says: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (learner.folder / "cut.ipynb").write_text('{"cells": [')
-    (learner.folder / "new.ipynb").write_text(notebooks.dumps(notebooks.new()))
+    (learner.folder / "new.ipynb").write_text(notebooks.dumps(notebooks.new_notebook()))
     monkeypatch.chdir(learner.folder)
     done = CliRunner().invoke(main, ["points", *words], env=learner.environment, catch_exceptions=False)
     assert (done.exit_code, done.stdout, done.stderr.count("\n")) == (1, "", 1)
@@ -257,9 +257,9 @@ def test_the_button_needs_jupyters_login_and_ends_with_it(learner: Learner, jupy
         caught.value.close()
         return caught.value.code
 
-    name = PLACES.lesson("00").name
+    name = PLACES.notebook_path("00").name
     assert [refusal(name, token) for token in ("", "another")] == [403, 403]
-    outside = [str(PLACES.lesson("00")), "../stderr", "none.ipynb", "\0"]
+    outside = [str(PLACES.notebook_path("00")), "../stderr", "none.ipynb", "\0"]
     assert [refusal(path) for path in (5, *outside)] == [400, 404, 404, 404, 404]
     assert "README.md is not a notebook" in jupyter.ask("aurora-lab/points", {"path": "README.md"})["message"]
 

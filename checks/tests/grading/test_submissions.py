@@ -14,9 +14,10 @@ from zipfile import ZipFile, ZipInfo
 import pytest
 
 from aurora_lab.course import notebooks
-from aurora_lab.course.answers import lesson_of, restore
+from aurora_lab.course.answers import merge_answers
+from aurora_lab.course.cell_matching import detect_lesson
 from aurora_lab.course.places import find_places
-from aurora_lab.course.plaintext import to_notebook, to_text
+from aurora_lab.course.plaintext import notebook_to_text, text_to_notebook
 from aurora_lab.grader.grade import Result
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.submissions.counting import BEST, LAST, counted
@@ -29,13 +30,13 @@ from aurora_lab.grader.submissions.results import write_pages
 from aurora_lab.grader.submissions.run import _read
 
 PLACES = find_places()
-NUMBERS = PLACES.numbers()
+NUMBERS = PLACES.lesson_numbers()
 Notebook = Any
 
 
 def solved(lesson: str) -> Notebook:
     """A lesson as a learner hands it in."""
-    notebook = notebooks.read(PLACES.source(lesson).with_suffix(".ipynb"))
+    notebook = notebooks.read(PLACES.source_path(lesson).with_suffix(".ipynb"))
     for cell in notebook.cells:
         cell.source = "\n".join(line for line in cell.source.splitlines() if " SOLUTION" not in line)
     return notebook
@@ -57,7 +58,7 @@ def _pasted(notebook: Notebook) -> None:
 def _of_type(kind: str) -> Callable[[Notebook], None]:
     def change(notebook: Notebook) -> None:
         for cell in notebook.cells:
-            if notebooks.mark(cell).get("role") == "answer":
+            if notebooks.cell_mark(cell).get("role") == "answer":
                 cell.cell_type = kind
 
     return change
@@ -72,7 +73,7 @@ def _other_quotes(notebook: Notebook) -> None:
 
 
 def _as_text(notebook: Notebook) -> None:
-    made = to_notebook(to_text(notebook, "00"))
+    made = text_to_notebook(notebook_to_text(notebook, "00"))
     notebook.cells, notebook.metadata = made.cells, {}
 
 
@@ -89,12 +90,12 @@ MESS = {
 @pytest.mark.parametrize("number", NUMBERS)
 @pytest.mark.parametrize("mess", MESS)
 def test_a_notebook_counts_whole_that_has_lost_its_marks(number: str, mess: str) -> None:
-    handed_out, whole = notebooks.read(PLACES.lesson(number)), solved(number)
+    handed_out, whole = notebooks.read(PLACES.notebook_path(number)), solved(number)
     changed = copy.deepcopy(whole)
     MESS[mess](changed)
-    assert lesson_of(changed) == number
-    wanted = {block.exercise: _sources(block.answer) for block in restore(whole, handed_out)}
-    assert {block.exercise: _sources(block.answer) for block in restore(changed, handed_out)} == wanted
+    assert detect_lesson(changed) == number
+    wanted = {block.exercise: _sources(block.answer) for block in merge_answers(whole, handed_out)}
+    assert {block.exercise: _sources(block.answer) for block in merge_answers(changed, handed_out)} == wanted
 
 
 def _sources(cells: list[Any]) -> list[str]:
@@ -117,7 +118,7 @@ NAMES = {
 
 
 def content(name: str) -> bytes:
-    text = to_text(solved("00"), "00") if name.endswith(".py") else notebooks.dumps(solved("00"))
+    text = notebook_to_text(solved("00"), "00") if name.endswith(".py") else notebooks.dumps(solved("00"))
     return text.encode()
 
 
@@ -139,7 +140,7 @@ def test_each_name_that_platforms_give_is_found_and_says_who(tmp_path: Path, zip
         assert {time.localtime(file.path.stat().st_mtime).tm_year for file in found.files} == {2025}
     people = {file.below: person.name for file, person in zip(found.files, whose(found.files), strict=True)}
     assert people == NAMES
-    assert all(notebooks.decoded(file.path.read_bytes()) for file in found.files)
+    assert all(notebooks.decode_text(file.path.read_bytes()) for file in found.files)
 
 
 def test_a_workshops_folders_say_who_and_hold_only_notebooks(tmp_path: Path) -> None:
@@ -193,7 +194,9 @@ def test_cells_with_windows_line_ends_are_read_as_without(tmp_path: Path, suffix
     for cell in whole.cells:
         cell.source = cell.source.replace("\n", "\r\n")
     path = tmp_path / f"05_a{suffix}"
-    path.write_bytes((notebooks.dumps(whole) if suffix == ".ipynb" else to_text(whole, "05")).encode())
+    path.write_bytes(
+        (notebooks.dumps(whole) if suffix == ".ipynb" else notebook_to_text(whole, "05")).encode()
+    )
     found = _read(path)
     assert not any("\r" in cell.source for cell in found.cells)
     assert suffix == ".py" or [cell.source for cell in found.cells] == plain

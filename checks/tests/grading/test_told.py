@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from aurora_lab.course.answers import LONGEST_OUTPUT, Told
+from aurora_lab.course.answer_transcript import MAX_OUTPUT_CHARS, AnswerTranscript
 
 
 def test_an_answer_and_its_output_are_plain_text() -> None:
-    told = Told()
+    told = AnswerTranscript()
     told.add(
         "print(1)\n",
         [
@@ -23,9 +23,9 @@ def test_an_answer_and_its_output_are_plain_text() -> None:
 
 
 def test_a_long_output_keeps_its_beginning_and_its_end() -> None:
-    told = Told()
-    told.add("", [{"output_type": "stream", "text": f"first{'x' * LONGEST_OUTPUT}last"}])
+    told = AnswerTranscript()
+    told.add("", [{"output_type": "stream", "text": f"first{'x' * MAX_OUTPUT_CHARS}last"}])
     printed = told.as_dict()["printed"]
     assert printed.startswith("first")
     assert printed.endswith("last")
-    assert len(printed) < LONGEST_OUTPUT + 10
+    assert len(printed) < MAX_OUTPUT_CHARS + 10

@@ -10,8 +10,8 @@ import pytest
 from aurora_lab.cli.learning.workspace import Workspace
 from aurora_lab.cli.main import COMMANDS
 from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.lesson_source import read_source
 from aurora_lab.course.places import read_catalog
-from aurora_lab.course.source import read_source
 
 ROOT = Path(__file__).resolve().parents[3]
 FOLDERS = (".", "lessons", "docker", "checks", "solutions", "aurora_lab")

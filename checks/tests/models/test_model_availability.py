@@ -15,7 +15,7 @@ from aurora_lab.models.availability import (
     mean_time_to_loss,
     simulate_times_to_loss,
 )
-from aurora_lab.models.quorum import AURORA
+from aurora_lab.models.quorum import AURORA_QUORUM
 
 TWO_IN_EACH_OF_THREE, ONE_IN_EACH_OF_THREE = Placement((2, 2, 2)), Placement((1, 1, 1))
 TWO_OF_THREE = 2
@@ -28,7 +28,7 @@ TIMES = st.floats(0.01, 1000)
 ANY_RATES = st.builds(Rates, TIMES, TIMES, TIMES, TIMES)
 
 
-@pytest.mark.parametrize("needed", [AURORA.write, AURORA.read])
+@pytest.mark.parametrize("needed", [AURORA_QUORUM.write, AURORA_QUORUM.read])
 def test_simulation_and_theory_agree_on_the_time_to_loss(needed: int) -> None:
     times = simulate_times_to_loss(needed, TWO_IN_EACH_OF_THREE, QUICK, runs=500, seed=7)
     error = stdev(times) / len(times) ** 0.5
@@ -64,7 +64,7 @@ FOUR_LEFT, TWO_LEFT = Placement((2, 2)), Placement((1, 1))
 
 
 def test_during_an_outage_of_an_az_six_copies_are_safe_and_three_are_not() -> None:
-    six = mean_time_to_loss(AURORA.read, FOUR_LEFT, NO_MORE_OUTAGES)
+    six = mean_time_to_loss(AURORA_QUORUM.read, FOUR_LEFT, NO_MORE_OUTAGES)
     three = mean_time_to_loss(TWO_OF_THREE, TWO_LEFT, NO_MORE_OUTAGES)
     assert three == pytest.approx(RATES.copy_mttf / 2)
     assert six > 100_000 * three
@@ -74,13 +74,13 @@ def test_during_an_outage_of_an_az_six_copies_are_safe_and_three_are_not() -> No
 def test_quick_repair_is_what_makes_it_safe() -> None:
     # A segment of 10 GB is there again in ten seconds; a whole disk would take hours (FACTS 2.3).
     disk = Rates(RATES.copy_mttf, 3.0, NO_MORE_OUTAGES.az_mttf, 1)
-    quick, late = (mean_time_to_loss(AURORA.read, FOUR_LEFT, each) for each in (NO_MORE_OUTAGES, disk))
+    quick, late = (mean_time_to_loss(AURORA_QUORUM.read, FOUR_LEFT, each) for each in (NO_MORE_OUTAGES, disk))
     # The second failure must come within the repair: a thousand times shorter, a thousand times rarer.
     assert quick / late == pytest.approx(disk.copy_mttr / RATES.copy_mttr, rel=0.01)
 
 
 def test_six_copies_are_better_all_in_all() -> None:
-    six = mean_time_to_loss(AURORA.read, TWO_IN_EACH_OF_THREE, RATES)
+    six = mean_time_to_loss(AURORA_QUORUM.read, TWO_IN_EACH_OF_THREE, RATES)
     assert six > 10 * mean_time_to_loss(TWO_OF_THREE, ONE_IN_EACH_OF_THREE, RATES)
 
 

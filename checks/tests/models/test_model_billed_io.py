@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from aurora_lab.models.billed_io import LOG_UNIT_BYTES, write_units
+from aurora_lab.models.billed_io import WRITE_IO_BYTES, billed_write_ios
 
 
 @pytest.mark.parametrize(
@@ -22,16 +22,16 @@ from aurora_lab.models.billed_io import LOG_UNIT_BYTES, write_units
 )
 def test_the_guides_examples(writes: int, log_bytes: int, billed: int) -> None:
     """FACTS 8.31."""
-    assert write_units(writes, log_bytes) == billed
+    assert billed_write_ios(writes, log_bytes) == billed
 
 
 @given(st.lists(st.integers(1, 100_000), max_size=20))
 def test_never_less_than_the_writes_nor_than_the_bytes_nor_more_than_both(sizes: list[int]) -> None:
-    exact = sum(-(-size // LOG_UNIT_BYTES) for size in sizes)
-    counted = write_units(len(sizes), sum(sizes))
-    assert max(len(sizes), sum(sizes) / LOG_UNIT_BYTES) <= counted <= exact
+    exact = sum(-(-size // WRITE_IO_BYTES) for size in sizes)
+    counted = billed_write_ios(len(sizes), sum(sizes))
+    assert max(len(sizes), sum(sizes) / WRITE_IO_BYTES) <= counted <= exact
 
 
 def test_negative_figures_are_refused() -> None:
     with pytest.raises(ValueError, match="negative"):
-        write_units(-1, 0)
+        billed_write_ios(-1, 0)

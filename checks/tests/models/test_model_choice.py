@@ -7,8 +7,14 @@ import re
 import botocore.session
 import pytest
 
-from aurora_lab.course.facts import facts
-from aurora_lab.models.choice import CANDIDATES, RULES, choose, deciding, rules_out
+from aurora_lab.course.facts import load_facts
+from aurora_lab.models.choice import (
+    CANDIDATES,
+    RULES,
+    choose_database,
+    decisive_requirements,
+    exclusions_by_requirement,
+)
 
 
 @pytest.mark.parametrize(
@@ -26,9 +32,9 @@ from aurora_lab.models.choice import CANDIDATES, RULES, choose, deciding, rules_
 def test_the_plainest_that_is_left_is_chosen(
     wishes: list[str], chosen: str | None, decides: list[str]
 ) -> None:
-    table = rules_out()
-    assert choose(wishes, table) == chosen
-    assert deciding(wishes, table) == decides
+    table = exclusions_by_requirement()
+    assert choose_database(wishes, table) == chosen
+    assert decisive_requirements(wishes, table) == decides
 
 
 def test_each_rule_is_about_candidates_and_cites_a_row_of_the_fact_table() -> None:
@@ -36,7 +42,7 @@ def test_each_rule_is_about_candidates_and_cites_a_row_of_the_fact_table() -> No
         assert rule.rules_out < CANDIDATES.keys()
         cited = re.findall(r"\[(\d+\.\d+)\]", rule.why)
         assert cited
-        assert set(cited) <= facts().rows.keys()
+        assert set(cited) <= load_facts().rows.keys()
 
 
 def test_backtrack_is_aurora_mysqls_in_the_api_too() -> None:

@@ -6,7 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from aurora_lab.models.quorum import AURORA, pgcl, vcl
+from aurora_lab.models.lsn import protection_group_complete_lsn, volume_complete_lsn
+from aurora_lab.models.quorum import AURORA_QUORUM
 
 FIGURE_3 = [(lsn, "PG1" if lsn % 2 else "PG2") for lsn in range(101, 107)]
 """Odd LSNs go to one group, even ones to the other."""
@@ -15,21 +16,24 @@ LSNS = st.integers(0, 1000)
 
 def test_figure_3_of_the_2018_paper() -> None:
     # 105 has reached three of the six segments of its group, 106 three of its own.
-    groups = {"PG1": pgcl([105, 105, 105, 103, 101, 0]), "PG2": pgcl([106, 106, 106, 104, 104, 102])}
+    groups = {
+        "PG1": protection_group_complete_lsn([105, 105, 105, 103, 101, 0]),
+        "PG2": protection_group_complete_lsn([106, 106, 106, 104, 104, 102]),
+    }
     assert groups == {"PG1": 103, "PG2": 104}
-    complete = vcl(FIGURE_3, groups, before=100)
+    complete = volume_complete_lsn(FIGURE_3, groups, before=100)
     assert complete == 104
     assert complete != min(groups.values())
 
 
 def test_a_group_with_nothing_outstanding_does_not_hold_the_volume_back() -> None:
     issued = [(101, "PG1"), (102, "PG2"), (103, "PG2")]
-    assert vcl(issued, {"PG1": 101, "PG2": 103}) == 103
+    assert volume_complete_lsn(issued, {"PG1": 101, "PG2": 103}) == 103
 
 
 @given(st.lists(LSNS, min_size=6, max_size=6))
 def test_pgcl_is_the_highest_that_four_have_reached(scls: list[int]) -> None:
-    reached = pgcl(scls)
+    reached = protection_group_complete_lsn(scls)
     assert sum(scl >= reached for scl in scls) >= 4
     assert not any(sum(scl >= higher for scl in scls) >= 4 for higher in scls if higher > reached)
 
@@ -43,7 +47,7 @@ def test_pgcl_is_the_highest_that_four_have_reached(scls: list[int]) -> None:
 def test_vcl_is_the_highest_below_which_all_is_covered(
     issued: list[tuple[int, str]], pgcls: dict[str, int]
 ) -> None:
-    complete = vcl(issued, pgcls)
+    complete = volume_complete_lsn(issued, pgcls)
     assert all(lsn <= pgcls[group] for lsn, group in issued if lsn <= complete)
     beyond = [(lsn, group) for lsn, group in issued if lsn > complete]
     if beyond:
@@ -56,4 +60,4 @@ def test_vcl_is_the_highest_below_which_all_is_covered(
 
 def test_six_is_the_most_that_a_group_has() -> None:
     with pytest.raises(ValueError, match="more than"):
-        pgcl(range(7), AURORA)
+        protection_group_complete_lsn(range(7), AURORA_QUORUM)

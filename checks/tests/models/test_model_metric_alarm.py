@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from aurora_lab.models.metric_alarm import TREATMENTS, evaluation_range, judge
+from aurora_lab.models.metric_alarm import MISSING_DATA_TREATMENTS, evaluate_alarm, evaluation_range
 from aurora_lab.models.target_tracking import AlarmState
 
 ALARM, OK, NOTHING = AlarmState.ALARM, AlarmState.OK, AlarmState.INSUFFICIENT_DATA
@@ -34,5 +34,5 @@ def test_what_is_missing_counts_as_the_alarm_says(
     """`states`: one for each of TREATMENTS, None where the alarm stays as it was."""
     beyond = [POINTS[each] for each in points]
     assert len(beyond) == evaluation_range(3)
-    found = [judge(beyond, needed, 3, treatment, before) for treatment in TREATMENTS]
+    found = [evaluate_alarm(beyond, needed, 3, treatment, before) for treatment in MISSING_DATA_TREATMENTS]
     assert found == [state or before for state in states]

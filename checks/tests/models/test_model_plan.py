@@ -7,8 +7,10 @@ from fractions import Fraction
 
 import pytest
 
-from aurora_lab.models.billing import SUPPORT, bill, bill_database, bill_dsql, dollars
-from aurora_lab.models.plan import FORM, PlanError, read_plan
+from aurora_lab.models.billing import SUPPORT, bill, bill_dsql, bill_rds_instance
+from aurora_lab.models.money import round_dollars
+from aurora_lab.models.plan import EXAMPLE_PLAN, read_plan
+from aurora_lab.models.plan_table import PlanError
 from aurora_lab.models.price_book import price_book
 
 CLUSTER = "[cluster]\n"
@@ -18,16 +20,16 @@ BOOK = price_book()
 def total(text: str) -> Decimal:
     plan = read_plan(text)
     assert plan.cluster is not None
-    return bill(BOOK, plan.cluster, 0, plan.hours).dollars
+    return bill(BOOK, plan.cluster, 0, plan.hours).rounded_total
 
 
 def test_the_documented_plan_is_priced_in_all_of_its_parts() -> None:
-    plan = read_plan(FORM)
+    plan = read_plan(EXAMPLE_PLAN)
     assert plan.cluster is not None
     assert plan.database is not None
     assert plan.dsql is not None
     found = bill(BOOK, plan.cluster, 0, plan.hours)
-    by_section = {name: str(dollars(cost)) for name, cost in found.sections().items()}
+    by_section = {name: str(round_dollars(cost)) for name, cost in found.section_totals().items()}
     assert by_section == {
         "compute": "959.04",  # 3 × 189.80, and 3,247 ACU-hours
         "storage": "30.00",
@@ -37,9 +39,9 @@ def test_the_documented_plan_is_priced_in_all_of_its_parts() -> None:
         "other": "0.50",
     }
     assert not found.not_measured
-    assert bill_database(BOOK, plan.database, 0, plan.hours).dollars == Decimal("363.00")
+    assert bill_rds_instance(BOOK, plan.database, 0, plan.hours).rounded_total == Decimal("363.00")
     # Its transactions take 67,000 DPU, which are within the free 100,000.
-    assert bill_dsql(BOOK, plan.dsql, 0, plan.hours).dollars == Decimal("49.17")
+    assert bill_dsql(BOOK, plan.dsql, 0, plan.hours).rounded_total == Decimal("49.17")
 
 
 @pytest.mark.parametrize(

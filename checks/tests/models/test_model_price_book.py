@@ -6,10 +6,10 @@ import re
 
 import pytest
 
-from aurora_lab.course.facts import facts
+from aurora_lab.course.facts import load_facts
 from aurora_lab.emulator.controlplane.metadata.instance_classes import vcpus_and_memory
-from aurora_lab.models.billing import READ_DPU, WRITE_DPU
-from aurora_lab.models.price_book import PriceBookError, price_book, read_book, unit_of
+from aurora_lab.models.price_book import PriceBookError, item_unit, parse_price_book, price_book
+from aurora_lab.models.usage import DPUS_PER_BYTE_READ, DPUS_PER_BYTE_WRITTEN
 
 ROW = '{ item = "io.standard", price = 0.20, unit = "million I/Os", date = "2026-07-28" }'
 
@@ -21,7 +21,7 @@ def book(*rows: str, head: str = 'region = "eu-west-1"') -> str:
 @pytest.mark.parametrize("item", sorted(price_book().prices))
 def test_each_row_stands_in_the_fact_table(item: str) -> None:
     price = price_book().get(item)
-    fact = facts().get(price.fact)
+    fact = load_facts().get(price.fact)
     said = f"{fact.text} {fact.source} {fact.date}"
     figures = {
         float(figure.replace(",", ""))
@@ -42,33 +42,35 @@ def test_vcpus_are_those_of_the_region(item: str) -> None:
 
 
 def test_the_dpus_are_those_of_the_fact() -> None:
-    text = facts().get("10.34").text
-    assert str(float(READ_DPU * 10**6))[:7] in text.replace("0.00000", "") or "0.00000183105" in text
+    text = load_facts().get("10.34").text
+    assert (
+        str(float(DPUS_PER_BYTE_READ * 10**6))[:7] in text.replace("0.00000", "") or "0.00000183105" in text
+    )
     assert "0.00004883" in text
-    assert (READ_DPU * 10**11, WRITE_DPU * 10**8) == (183105, 4883)
+    assert (DPUS_PER_BYTE_READ * 10**11, DPUS_PER_BYTE_WRITTEN * 10**8) == (183105, 4883)
 
 
 def test_an_io_optimized_price_that_was_not_read_is_the_factor_times_the_other() -> None:
-    found = price_book().instance("db.r7g.large", io_optimized=True)
+    found = price_book().aurora_instance_price("db.r7g.large", io_optimized=True)
     assert float(found.price) == pytest.approx(0.276 * 1.30)
     assert found.fact == "8.19"
-    assert float(price_book().instance("db.r7g.xlarge", io_optimized=True).price) == 0.719
-    assert float(price_book().database("db.r6g.xlarge", multi_az=True).price) == 0.899
-    assert float(price_book().database("db.r6g.large", multi_az=True).price) == 0.450
+    assert float(price_book().aurora_instance_price("db.r7g.xlarge", io_optimized=True).price) == 0.719
+    assert float(price_book().rds_instance_price("db.r6g.xlarge", multi_az=True).price) == 0.899
+    assert float(price_book().rds_instance_price("db.r6g.large", multi_az=True).price) == 0.450
 
 
 def test_a_price_that_nobody_read_is_not_made_up() -> None:
     """FACTS 8.20."""
     with pytest.raises(PriceBookError, match=r"no price of instance.db.r9g.large. It has .*db.r8g.large"):
-        price_book().instance("db.r9g.large")
+        price_book().aurora_instance_price("db.r9g.large")
     with pytest.raises(PriceBookError, match=r"no price of instance.db.r9g.large"):
-        price_book().instance("db.r9g.large", io_optimized=True)
+        price_book().aurora_instance_price("db.r9g.large", io_optimized=True)
 
 
 def test_another_book_is_read() -> None:
-    found = read_book(book(ROW), "mine.toml")
+    found = parse_price_book(book(ROW), "mine.toml")
     assert (found.region, float(found.get("io.standard").price)) == ("eu-west-1", 0.2)
-    assert unit_of("rds.db.m6g.large") == "hour"
+    assert item_unit("rds.db.m6g.large") == "hour"
 
 
 @pytest.mark.parametrize(
@@ -97,6 +99,6 @@ def test_another_book_is_read() -> None:
 )
 def test_a_mistake_in_a_book_gets_one_sentence(text: str, sentence: str) -> None:
     with pytest.raises(PriceBookError) as caught:
-        read_book(text, "mine.toml")
+        parse_price_book(text, "mine.toml")
     assert sentence in str(caught.value)
     assert "\n" not in str(caught.value)

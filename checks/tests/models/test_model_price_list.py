@@ -7,7 +7,8 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.models.price_book import PriceBookError, as_toml, book_from_price_list, price_book, read_book
+from aurora_lab.models.price_book import PriceBookError, parse_price_book, price_book
+from aurora_lab.models.price_list import book_from_price_list, book_to_toml
 
 BASE = price_book()
 
@@ -68,9 +69,12 @@ def test_the_list_gives_the_prices_of_the_fact_table_again() -> None:
     ):
         assert found.get(item).price == BASE.get(item).price
         assert found.get(item).date == "2026-12-01"
-    assert float(found.instance("db.r6g.2xlarge", io_optimized=True).price) == 1.349
-    assert float(found.database("db.r6g.2xlarge", multi_az=True).price) == 1.798
-    assert (found.instance("db.r9g.2xlarge").vcpu, float(found.instance("db.r9g.2xlarge").price)) == (8, 9.0)
+    assert float(found.aurora_instance_price("db.r6g.2xlarge", io_optimized=True).price) == 1.349
+    assert float(found.rds_instance_price("db.r6g.2xlarge", multi_az=True).price) == 1.798
+    assert (
+        found.aurora_instance_price("db.r9g.2xlarge").vcpu,
+        float(found.aurora_instance_price("db.r9g.2xlarge").price),
+    ) == (8, 9.0)
     # What the list does not have is the fact table's still.
     assert found.get("dsql.dpu") == BASE.get("dsql.dpu")
 
@@ -84,14 +88,14 @@ def test_another_region_says_what_is_not_its_own() -> None:
     found = book_from_price_list(prices, "eu-west-2", BASE)
     assert (found.region, float(found.get("acu.standard").price)) == ("eu-west-2", 0.14)
     assert found.get("backup").note == "the price of us-east-1"
-    assert float(found.instance("db.r6g.large", io_optimized=True).price) == pytest.approx(0.39)
+    assert float(found.aurora_instance_price("db.r6g.large", io_optimized=True).price) == pytest.approx(0.39)
     with pytest.raises(PriceBookError, match="no price of instance"):
-        found.instance("db.r7g.large")
+        found.aurora_instance_price("db.r7g.large")
 
 
 @pytest.mark.parametrize("book", [BASE, book_from_price_list(LIST, "us-east-1", BASE)], ids=["facts", "list"])
 def test_a_book_can_be_written_and_read_again(book: Any) -> None:
-    again = read_book(as_toml(book))
+    again = parse_price_book(book_to_toml(book))
     assert dict(again.prices) == dict(book.prices)
     assert again.region == book.region
 
@@ -100,11 +104,11 @@ def test_a_book_can_be_written_and_read_again(book: Any) -> None:
     ("products", "sentence"),
     [
         ([], "has no price of Aurora PostgreSQL in us-east-1"),
-        (["{"], "is no JSON"),
+        (["{"], "isn't valid JSON"),
         (["{}"], "has no product"),
         ([product("Aurora:StorageUsage", "free")], "no price of storage.standard in USD"),
-        ([product("Aurora:StorageUsage", "-1")], "is -1, which is none"),
-        ([product("Aurora:StorageUsage", "NaN")], "is NaN, which is none"),
+        ([product("Aurora:StorageUsage", "-1")], "is -1, which is not a valid price"),
+        ([product("Aurora:StorageUsage", "NaN")], "is NaN, which is not a valid price"),
         (
             [product("Aurora:StorageUsage", "1"), product("Aurora:StorageUsage", "2")],
             "two prices of storage.standard",

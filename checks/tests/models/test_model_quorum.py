@@ -8,14 +8,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from aurora_lab.models.quorum import AURORA, Quorum, QuorumError
+from aurora_lab.models.quorum import AURORA_QUORUM, Quorum, QuorumError
 
 
 def test_an_az_lost_leaves_writes_an_az_and_one_more_leaves_reads() -> None:
-    assert AURORA.can_write(6 - 2)
-    assert not AURORA.can_write(6 - 2 - 1)
-    assert AURORA.can_read(6 - 2 - 1)
-    assert not AURORA.can_read(6 - 2 - 2)
+    assert AURORA_QUORUM.can_write(6 - 2)
+    assert not AURORA_QUORUM.can_write(6 - 2 - 1)
+    assert AURORA_QUORUM.can_read(6 - 2 - 1)
+    assert not AURORA_QUORUM.can_read(6 - 2 - 2)
 
 
 def always_meet(copies: int, one: int, other: int) -> bool:

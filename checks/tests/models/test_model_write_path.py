@@ -41,11 +41,11 @@ def test_the_model_comes_to_the_papers_figures() -> None:
 def page_ios(seed: int, scale: int = 50) -> float:
     """Written pages for each transaction, by drawing those of one window, on a database `scale` times smaller."""
     rng, model, load = random.Random(seed), PageWrites(), Workload()
-    transactions = round(model.window / scale)
+    transactions = round(model.transactions_per_checkpoint / scale)
     changed: set[tuple[int, int]] = set()
     for _ in range(transactions):
         for kind, changes in enumerate((load.table_changes, load.index_changes)):
-            pages = round(load.pages[kind] / scale)
+            pages = round(load.page_counts[kind] / scale)
             changed.update((kind, rng.randrange(pages)) for _ in range(changes))
     return len(changed) / transactions
 
@@ -53,13 +53,13 @@ def page_ios(seed: int, scale: int = 50) -> float:
 def log_ios(model: LogOnly, rate: float, seed: int, seconds: float = 1.0) -> float:
     """By letting transactions come at random times, their records spread over the protection groups."""
     rng = random.Random(seed)
-    sent_at = [0.0] * model.groups
+    sent_at = [0.0] * model.protection_groups
     now, transactions, buffers = 0.0, 0, 0
     while now < seconds:
         now += rng.expovariate(rate)
         transactions += 1
-        for _ in range(model.workload.changes):
-            group = rng.randrange(model.groups)
+        for _ in range(model.workload.pages_changed):
+            group = rng.randrange(model.protection_groups)
             if now >= sent_at[group]:
                 sent_at[group] = now + model.open_seconds
                 buffers += 1
@@ -86,7 +86,9 @@ def test_a_lonely_transaction_goes_to_all_copies_of_each_group_that_it_changes()
 
 @given(st.floats(1, 1e5))
 def test_more_log_saves_page_writes_and_no_log_writes(capacity: float) -> None:
-    less, more = (replace(PageWrites(), log_capacity=each * MIB).ios() for each in (capacity, 2 * capacity))
+    less, more = (
+        replace(PageWrites(), log_capacity_bytes=each * MIB).ios() for each in (capacity, 2 * capacity)
+    )
     assert more.pages < less.pages
     assert more.log == less.log
 

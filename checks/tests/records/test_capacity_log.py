@@ -19,7 +19,15 @@ from aurora_lab.emulator.controlplane.controllers.capacity_log import (
 from aurora_lab.emulator.controlplane.state.auto_pause import PausedInstances
 from aurora_lab.emulator.controlplane.state.metrics import StatisticSet
 from aurora_lab.emulator.controlplane.store import Store
-from aurora_lab.models.serverless import Load, Point, State, acu_seconds, bounds, needed, run
+from aurora_lab.models.serverless import (
+    CapacityPoint,
+    CapacityState,
+    Load,
+    acu_seconds,
+    capacity_bounds,
+    required_acus,
+    simulate_scaling,
+)
 
 
 @pytest.fixture
@@ -33,7 +41,11 @@ def test_a_curve_comes_back_as_it_was_written(store: Store) -> None:
     for at, acus in ((100.0, 0.5), (101.0, 0.5), (102.0, 4.0), (103.0, 0.5), (104.0, 0.5)):
         written.record("db-A", "one", at, acus, 10.0)
     [curve] = written.curves()
-    assert curve.points == (Point(100.0, 0.5, 10.0), Point(102.0, 4.0, 10.0), Point(103.0, 0.5, 10.0))
+    assert curve.points == (
+        CapacityPoint(100.0, 0.5, 10.0),
+        CapacityPoint(102.0, 4.0, 10.0),
+        CapacityPoint(103.0, 0.5, 10.0),
+    )
     assert curve.until == 104.0
     assert curve.acu_seconds() == 10 * (2 * 0.5 + 4.0 + 0.5)
     assert curve.acu_seconds(since=102.0, until=103.0) == 40.0
@@ -77,7 +89,7 @@ def test_what_is_no_longer_kept_is_still_counted(store: Store, monkeypatch: pyte
     for number in range(100):
         at += rng.random()
         acus = rng.randrange(1, 20) / 2 + (number % 2) * 100
-        written.append(Point(at, acus, 10.0))
+        written.append(CapacityPoint(at, acus, 10.0))
         log.record("db-A", "one", at, acus, 10.0)
         if number % 9 == 0:
             log = CapacityLog(store, "cluster-A")
@@ -89,14 +101,14 @@ def test_what_is_no_longer_kept_is_still_counted(store: Store, monkeypatch: pyte
 
 def test_cloudwatch_is_told_what_the_curve_amounts_to() -> None:
     """FACTS 5.21: what is shown is what is billed."""
-    rng, state, spread = random.Random(3), State(0.5), StatisticSet()
-    points, second = [Point(0.0, 0.5)], 0
+    rng, state, spread = random.Random(3), CapacityState(0.5), StatisticSet()
+    points, second = [CapacityPoint(0.0, 0.5)], 0
     for _ in range(50):
         seconds = rng.randrange(0, 40)
-        need = needed(Load(vcpus=rng.random() * 3), state.acus)
-        later, changes = run(state, need, bounds(0.5, 16), seconds)
+        need = required_acus(Load(vcpus=rng.random() * 3), state.acus)
+        later, changes = simulate_scaling(state, need, capacity_bounds(0.5, 16), seconds)
         spread.add(state.acus, changes, seconds)
-        points += [Point(second + after - 1.0, acus) for after, acus in changes]
+        points += [CapacityPoint(second + after - 1.0, acus) for after, acus in changes]
         state, second = later, second + seconds
     assert spread.count == second
     assert spread.total == pytest.approx(acu_seconds(points, float(second)))

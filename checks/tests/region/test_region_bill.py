@@ -12,7 +12,7 @@ import click.testing
 import pytest
 
 from aurora_lab.cli.main import main
-from aurora_lab.course.views.bill_picture import ClusterBill, cluster_bill
+from aurora_lab.course.views.cluster_bill import ClusterBill, compute_cluster_bill
 from aurora_lab.emulator.client import client
 from aurora_lab.models.price_book import price_book
 from support import further
@@ -30,7 +30,7 @@ def region() -> Any:
 
 
 def billed(region: LocalRegion, name: str) -> ClusterBill:
-    return cluster_bill(region.home, name, price_book())
+    return compute_cluster_bill(region.home, name, price_book())
 
 
 def hours(found: ClusterBill) -> dict[str, Fraction]:

@@ -51,11 +51,11 @@ def test_another_port_ends_the_connections_and_is_where_the_cluster_answers(
         region.wait_available(name)
         with pytest.raises(psycopg.OperationalError):
             before.execute("SELECT 1")
-    view = RegionView.of(region.home)
+    view = RegionView.from_home(region.home)
     for host in hosts:
         assert f"accepts connections on port {port}, not on {region.info.port}" in region.refusal(host)
         assert region.ask(host, "SELECT 1", port=port) == [(1,)]
-        assert view.ask(host, "SELECT 1", Login(MASTER, PASSWORD, "postgres")) == [(1,)]
+        assert view.query(host, "SELECT 1", Login(MASTER, PASSWORD, "postgres")) == [(1,)]
 
 
 @on_each_runtime

@@ -347,7 +347,7 @@ def test_the_api(region: LocalRegion) -> None:
 
 
 def test_a_check_sees_how_transactions_ended(cluster: DsqlCluster) -> None:
-    view = RegionView.of(cluster.region.home)
+    view = RegionView.from_home(cluster.region.home)
     with cluster.connect() as one, cluster.connect() as other:
         for each in (one, other):
             each.execute("SELECT * FROM account WHERE id = 2 FOR UPDATE")
@@ -360,9 +360,9 @@ def test_a_check_sees_how_transactions_ended(cluster: DsqlCluster) -> None:
     assert (won["rows"], won["locked"], won["block"]) == (1, True, True)
     assert lost["began"] < won["ended"]
     assert view.dsql_clusters()[cluster.identifier]["status"] == "ACTIVE"
-    assert view.ask_dsql(cluster.identifier, "SELECT balance FROM account ORDER BY id") == [(0,), (100,)]
+    assert view.query_dsql(cluster.identifier, "SELECT balance FROM account ORDER BY id") == [(0,), (100,)]
     with pytest.raises(SqlError):
-        view.ask_dsql(cluster.identifier, "SELECT nothing")
+        view.query_dsql(cluster.identifier, "SELECT nothing")
 
 
 def test_a_killed_region_and_a_killed_server_lose_nothing(cluster: DsqlCluster) -> None:

@@ -212,6 +212,6 @@ def test_a_lesson_that_begins_anew_removes_both(linked: Linked, monkeypatch: pyt
     for name, value in linked.lab.environment().items():
         monkeypatch.setenv(name, value)
     linked.apis[HERE].create_cluster(multiRegionProperties=CONTINENT)
-    checkpoint.remove_dsql_clusters(linked.apis[HERE], lambda _said: None)
+    checkpoint.delete_dsql_clusters(linked.apis[HERE], lambda _said: None)
     for api in linked.apis.values():
         eventually(lambda api=api: not api.list_clusters()["clusters"], "nothing is left")

@@ -45,7 +45,7 @@ def test_a_secondary_follows_and_refuses_writes(lab: LocalRegion) -> None:
     assert members[HOME]["IsWriter"]
     assert members[HOME]["Readers"] == [members[AWAY]["DBClusterArn"]]
     assert members[AWAY]["SynchronizationStatus"] == "connected"
-    there = RegionView.of(lab.home).there(AWAY)
+    there = RegionView.from_home(lab.home).in_region(AWAY)
     assert there.sql(f"{two.name}-away", "SELECT count(*) FROM paid") == [(2,)]
     status = "SELECT aws_region, durability_lag_in_msec = -1 FROM aurora_global_db_status() ORDER BY 1"
     eventually(lambda: len(lab.ask(headless["ReaderEndpoint"], status)) == 2, "the lag is published")

@@ -8,7 +8,7 @@ import psycopg
 import pytest
 
 from aurora_lab.emulator.client import client
-from aurora_lab.models.billed_io import write_units
+from aurora_lab.models.billed_io import billed_write_ios
 from support import further
 from support.local_region import LocalRegion, eventually
 
@@ -31,7 +31,7 @@ def billed(region: LocalRegion, endpoint: str, *statements: str) -> tuple[int, i
             session.execute(statement.encode())
         after = _read(session)
     reads, writes, size = (new - old for new, old in zip(after, before, strict=True))
-    return reads, write_units(writes, size)
+    return reads, billed_write_ios(writes, size)
 
 
 def _read(session: psycopg.Connection[Any]) -> tuple[int, ...]:

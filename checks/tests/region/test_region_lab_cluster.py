@@ -66,7 +66,7 @@ def test_an_upgrade_is_waited_for_before_the_cluster_is_deleted(
     status = iter(["upgrading"] * 3)
     asked = shop._status
     monkeypatch.setattr(shop, "_status", lambda: next(status, "") or asked())
-    monkeypatch.setattr(waiting, "SAID_AFTER", 0.0)
+    monkeypatch.setattr(waiting, "REPORT_AFTER_SECONDS", 0.0)
     with monkeypatch.context() as patch:
         patch.setattr(cluster, "CREATE_SECONDS", 0.0)
         with pytest.raises(StillWaitingError, match=r"is being upgraded.* run this again"):

@@ -10,7 +10,7 @@ from matplotlib import pyplot as plt
 
 from aurora_lab.course.scenarios import capacity, incidents
 from aurora_lab.course.scenarios.all import ExperimentCluster
-from aurora_lab.course.scenarios.incidents import Tries
+from aurora_lab.course.scenarios.incidents import Attempts
 from support import further
 from support.local_experiments import experiment
 from support.local_region import QUICK, LocalRegion
@@ -30,11 +30,11 @@ def toll(region: LocalRegion, monkeypatch: pytest.MonkeyPatch) -> Iterator[Exper
 
 
 def test_the_longest_gap_and_the_errors_of_a_watch() -> None:
-    tries = Tries([(-0.1, ""), (0.2, "gone"), (0.4, "gone"), (1.9, ""), (2.0, "")])
+    tries = Attempts([(-0.1, ""), (0.2, "gone"), (0.4, "gone"), (1.9, ""), (2.0, "")])
     assert tries.gap == 2.0
     assert str(tries) == "   2 × gone"
-    assert Tries([(0.0, ""), (0.5, "gone"), (3.0, "gone")]).gap == 3.0, "it may not be over"
-    assert (Tries().gap, str(Tries())) == (0, "no errors")
+    assert Attempts([(0.0, ""), (0.5, "gone"), (3.0, "gone")]).gap == 3.0, "it may not be over"
+    assert (Attempts().gap, str(Attempts())) == (0, "no errors")
 
 
 @further.experiments
@@ -60,7 +60,7 @@ def test_a_client_is_watched_while_its_writer_dies(
     toll.settle()
     assert list(toll.readers()) == [first]
     # On a busy machine, a failover may only begin when nothing has happened for a while.
-    monkeypatch.setattr(incidents, "QUIET_SECONDS", 0.0)
+    monkeypatch.setattr(incidents, "NO_ERROR_SECONDS", 0.0)
     planned = toll.watch(plain, lambda: toll.rds.failover_db_cluster(DBClusterIdentifier=toll.name), pay, "?")
     assert any(error for _, error in planned)
     assert toll.writer() == first
@@ -68,7 +68,7 @@ def test_a_client_is_watched_while_its_writer_dies(
     assert toll.watch_readers(1, {f"{toll.name}-2": 3}) == 0
     assert capsys.readouterr().out == "1 reader\n"
     monkeypatch.setattr(toll, "activities", lambda: [{"StatusCode": "InProgress"}])
-    monkeypatch.setattr(capacity, "WATCH_SECONDS", 0.0)
+    monkeypatch.setattr(capacity, "AUTO_SCALING_SECONDS", 0.0)
     toll.watch_readers(1, {}, minutes=0)
     assert "auto scaling is still busy" in capsys.readouterr().out
 

@@ -8,9 +8,10 @@ from typing import Any
 import psycopg
 import pytest
 
-from aurora_lab.course.scenarios import lesson_16
+from aurora_lab.course.scenarios import lesson_16, pizzeria_programs
 from aurora_lab.course.scenarios.all import ExperimentCluster
-from aurora_lab.course.scenarios.lesson_16 import INCIDENTS, LOOKUPS, culprit
+from aurora_lab.course.scenarios.pizzeria_incidents import INCIDENTS, choose_culprit
+from aurora_lab.course.scenarios.pizzeria_schema import LOOKUP_COLUMNS
 from support import further
 from support.local_experiments import experiment
 from support.local_region import LocalRegion, eventually
@@ -27,7 +28,7 @@ BLOCKED_BY = """select distinct other.application_name from pg_stat_activity til
 @pytest.fixture
 def pizza(region: LocalRegion, monkeypatch: pytest.MonkeyPatch) -> Iterator[ExperimentCluster]:
     """A cluster with a writer, whose callers are quick to call."""
-    monkeypatch.setattr(lesson_16, "RINGS_SECONDS", 0.5)
+    monkeypatch.setattr(lesson_16, "CALL_DELAY_SECONDS", 0.5)
     made = experiment(region, monkeypatch, region.scale)
     made.create()
     made.add()
@@ -49,9 +50,9 @@ def sold(pizza: ExperimentCluster) -> Callable[[], bool]:
 
 def test_the_seed_says_who_is_behind_an_incident() -> None:
     for number, incident in INCIDENTS.items():
-        found = {culprit(number, seed) for seed in range(50)}
+        found = {choose_culprit(number, seed) for seed in range(50)}
         assert found == set(incident.programs)
-        assert culprit(number, SEED) == culprit(number, SEED)
+        assert choose_culprit(number, SEED) == choose_culprit(number, SEED)
 
 
 @further.experiments
@@ -64,8 +65,8 @@ def test_a_forgotten_transaction_stops_the_tills_until_its_session_is_ended(
     pizza.incident(2, SEED)
     assert "The tills are frozen" in capsys.readouterr().out
     eventually(lambda: one(pizza, WAITING) == 6, "all tills wait")
-    assert pizza.ask(BLOCKED_BY) == [(culprit(2, SEED),)]
-    pizza.ask(END, culprit(2, SEED))
+    assert pizza.ask(BLOCKED_BY) == [(choose_culprit(2, SEED),)]
+    pizza.ask(END, choose_culprit(2, SEED))
     eventually(sold(pizza), "the tills sell again")
     assert pizza.ask("select program from complaints") == []
 
@@ -78,7 +79,7 @@ def test_a_forgotten_transaction_stops_the_tills_until_its_session_is_ended(
         "who was cut off for nothing complains",
     )
 
-    pizza.ask(f"alter role {culprit(2, SEED)} set idle_in_transaction_session_timeout = '1s'")
+    pizza.ask(f"alter role {choose_culprit(2, SEED)} set idle_in_transaction_session_timeout = '1s'")
     pizza.night(SEED)
     assert "they're selling again" in capsys.readouterr().out
     assert pizza.ask("select program from complaints") == []
@@ -89,7 +90,7 @@ def test_an_index_is_built_while_the_tills_sell(
     pizza: ExperimentCluster, capsys: pytest.CaptureFixture[str]
 ) -> None:
     pizza.incident(1, SEED)
-    column = LOOKUPS[culprit(1, SEED)]
+    column = LOOKUP_COLUMNS[choose_culprit(1, SEED)]
     lookup = f"explain select * from orders where {column} = 7"
     assert "Seq Scan" in str(pizza.ask(lookup))
     sells = sold(pizza)
@@ -168,14 +169,14 @@ def test_a_report_lets_in_who_gives_up_and_keeps_waiting_who_does_not(pizza: Exp
 
     eventually(tried, "it gets through")
     assert one(pizza, "select max(seconds) from queues") < 2.5
-    eventually(lambda: one(pizza, lesson_16.HOLDS, "accountant"), "the report goes on")
+    eventually(lambda: one(pizza, lesson_16.IDLE_IN_TRANSACTION_SQL, "accountant"), "the report goes on")
     pizza.ask("alter table orders add column note text")
     assert one(pizza, "select max(seconds) from queues") > 2.5
 
 
 def test_programs_end_with_the_pizzeria(pizza: ExperimentCluster) -> None:
     pizza.open_pizzeria()
-    assert lesson_16.running(pizza.name)
+    assert pizzeria_programs.running_programs(pizza.name)
     pizza.delete()
     pizza.close_pizzeria()
-    assert lesson_16.running(pizza.name) == []
+    assert pizzeria_programs.running_programs(pizza.name) == []

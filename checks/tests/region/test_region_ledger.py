@@ -21,7 +21,8 @@ from aurora_lab.emulator.client.metering import (
 from aurora_lab.emulator.controlplane.state.billing_ledger import BillingLedger
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.store import Document, Store
-from aurora_lab.models.billing import Support, bill
+from aurora_lab.models.billing import bill
+from aurora_lab.models.extended_support import SupportTier
 from aurora_lab.models.price_book import price_book
 
 NOON = datetime(2026, 12, 1, 12, tzinfo=UTC)
@@ -294,11 +295,11 @@ def test_only_a_part_of_its_life_may_be_asked_for() -> None:
 def test_extended_support_is_that_of_the_version_today() -> None:
     old = {"engine_version": "13.20"}
     assert measure_cluster_usage(ledger(cluster=old), Given(), "shop").usage.support == (
-        (0, Support.YEARS_1_2),
+        (0, SupportTier.YEARS_1_2),
     )
     refused = {**old, "support": "open-source-rds-extended-support-disabled"}
     assert measure_cluster_usage(ledger(cluster=refused), Given(), "shop").usage.support == (
-        (0, Support.NONE),
+        (0, SupportTier.NONE),
     )
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.course.surroundings import tools_folder
+from aurora_lab.course.kernel_connection import find_psql_folder
 from aurora_lab.emulator.controlplane.home import Home
 from support.another_user import printed_by
 from support.local_region import MASTER, PASSWORD, LocalRegion, local_region, short_folder
@@ -59,7 +59,7 @@ def password_at_the_server(region: LocalRegion, user: int | None = None) -> str:
     """What psql says at a server's own port, past the router, with the right password."""
     (file,) = region.home.data.glob("clusters/*/instances/*/postmaster.pid")
     port = file.read_text().splitlines()[3]
-    psql = f"{tools_folder()}/psql"
+    psql = f"{find_psql_folder()}/psql"
     where = f"host=127.0.0.1 port={port} user={MASTER} dbname=postgres sslmode=require"
     command = [psql, "--no-psqlrc", "-Atc", "SELECT 'in'", where]
     environment = {"PGPASSWORD": PASSWORD, "PATH": os.environ["PATH"]}

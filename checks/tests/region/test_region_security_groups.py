@@ -67,7 +67,7 @@ def test_a_group_without_the_port_times_the_client_out(region: LocalRegion, prox
 
     assert f"--group-id {group} --protocol tcp --port 5432" in problem()
     # Failed checks say so, too.
-    assert RegionView.of(region.home).closed() == [problem()]
+    assert RegionView.from_home(region.home).security_group_problems() == [problem()]
     targets = rds.describe_db_proxy_targets(DBProxyName=proxy.partition(".")[0])["Targets"]
     instances = [item for item in targets if item["Type"] == "RDS_INSTANCE"]
     assert {item["TargetHealth"]["Reason"] for item in instances} == {"UNREACHABLE"}

@@ -15,10 +15,10 @@ import pytest
 from rich.console import Console
 
 from aurora_lab.cli.region.tables import show_status
-from aurora_lab.course.checker import judge
 from aurora_lab.course.exercises import Exercise, Mistake, Passed
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.course.views import words
+from aurora_lab.course.verdicts import run_check
+from aurora_lab.course.views import text_map
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.controlplane.home import Home
@@ -174,11 +174,11 @@ def test_what_keeps_a_server_from_starting_is_shown_where_people_look(region: Lo
         )
         assert re.match(cause, event["Message"])
         seen = client.fetch_live_state(region.home)
-        shown = words.text(seen, seen["clusters"], [], "")
+        shown = text_map.render_text_map(seen, seen["clusters"], [], "")
         assert re.search(cause, shown)
         assert re.search(cause.replace(" ", r"\s+"), status_text(region.home))
-        view = RegionView.of(region.home)
-        verdict = judge(Exercise("00.0", "", 1, partial(not_available, name), (), {}), view, {})
+        view = RegionView.from_home(region.home)
+        verdict = run_check(Exercise("00.0", "", 1, partial(not_available, name), (), {}), view, {})
         assert re.match(cause, verdict.explanation)
     finally:
         (data / "elsewhere").rename(data / "pg_wal")

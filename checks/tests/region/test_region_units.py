@@ -31,12 +31,12 @@ from aurora_lab.emulator.endpoints.dns import Record
 from aurora_lab.emulator.endpoints.router import PortTakenError
 from aurora_lab.emulator.runtime.base import Runtime
 from aurora_lab.emulator.runtime.ports import SERVER_PORTS, NoFreePortError, find_free_port, is_port_free
-from aurora_lab.models.promotion import ATTEMPTS_BY_TIER, Candidate, promotion_order
+from aurora_lab.models.promotion import MAX_ATTEMPTS_BY_TIER, PromotionCandidate, promotion_order
 from support.local_region import short_folder
 
 CANDIDATES = st.lists(
     st.builds(
-        Candidate,
+        PromotionCandidate,
         st.text("abc", min_size=1, max_size=4),
         st.integers(0, 15),
         st.sampled_from([0, 4 << 30, 16 << 30]),
@@ -46,20 +46,20 @@ CANDIDATES = st.lists(
 
 
 @given(CANDIDATES)
-def test_tier_then_size_decide(candidates: list[Candidate]) -> None:
+def test_tier_then_size_decide(candidates: list[PromotionCandidate]) -> None:
     order = promotion_order(candidates)
     assert sorted(order, key=lambda each: each.identifier) == sorted(
         candidates, key=lambda each: each.identifier
     )
     for first, second in itertools.pairwise(order):
-        assert (first.tier, -first.memory) <= (second.tier, -second.memory)
+        assert (first.tier, -first.memory_bytes) <= (second.tier, -second.memory_bytes)
 
 
 @given(CANDIDATES)
-def test_after_five_failed_attempts_the_tiers_are_ignored(candidates: list[Candidate]) -> None:
-    order = promotion_order(candidates, ATTEMPTS_BY_TIER)
+def test_after_five_failed_attempts_the_tiers_are_ignored(candidates: list[PromotionCandidate]) -> None:
+    order = promotion_order(candidates, MAX_ATTEMPTS_BY_TIER)
     for first, second in itertools.pairwise(order):
-        assert first.memory >= second.memory
+        assert first.memory_bytes >= second.memory_bytes
 
 
 def test_what_was_committed_outlives_a_kill(tmp_path: Path) -> None:

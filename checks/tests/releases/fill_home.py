@@ -182,10 +182,13 @@ def record_progress() -> None:
     """Three solved exercises, two of whose review questions were answered."""
     home = importlib.import_module("aurora_lab.region.home").Home(Path(os.environ["AURORA_LAB_HOME"]))
     progress = importlib.import_module("aurora_lab.course.progress").Progress(home)
+    # The methods' names differ between releases.
+    record_pass = getattr(progress, "record_pass", None) or progress.passed
+    record_review = getattr(progress, "record_review", None) or progress.asked
     for exercise in ("17.1", "17.2", "17.3"):
-        progress.passed(exercise)
-    progress.asked("17.1", known=False)
-    progress.asked("17.2", known=True)
+        record_pass(exercise)
+    record_review("17.1", known=False)
+    record_review("17.2", known=True)
 
 
 def main(*features: str) -> None:

@@ -12,7 +12,7 @@ from typing import Any
 import pymysql
 import pytest
 
-from aurora_lab.course.progress import KNOWN, PASSED, SLIPPED, Progress
+from aurora_lab.course.progress import FORGOTTEN, PASSED, REMEMBERED, ProgressLog
 from aurora_lab.emulator.client.client import endpoint_ip_addresses
 from support.local_region import LocalRegion, eventually, unique
 from support.mysql_cluster import mysql_runtime
@@ -123,5 +123,7 @@ def test_an_aurora_dsql_cluster_answers(region: LocalRegion) -> None:
 
 
 def test_what_a_learner_has_solved_and_answered_is_known(region: LocalRegion) -> None:
-    found = {name: [event for event, _ in events] for name, events in Progress(region.home).history().items()}
-    assert found == {"17.1": [PASSED, SLIPPED], "17.2": [PASSED, KNOWN], "17.3": [PASSED]}
+    found = {
+        name: [event for event, _ in events] for name, events in ProgressLog(region.home).history().items()
+    }
+    assert found == {"17.1": [PASSED, FORGOTTEN], "17.2": [PASSED, REMEMBERED], "17.3": [PASSED]}

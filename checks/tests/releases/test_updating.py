@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.course.surroundings import IN_USE, enter_region
+from aurora_lab.course.kernel_connection import OUTDATED_REGION_WARNING, connect_to_region
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import ReleaseAge
 from aurora_lab.emulator.controlplane import release
@@ -43,12 +43,12 @@ def test_a_region_of_an_earlier_release_is_replaced(
     with region.connect(cluster["Endpoint"]) as connection:
         connection.execute("CREATE TABLE IF NOT EXISTS item AS SELECT 7 AS i")
         # A cell of another notebook may be at work.
-        enter_region(region.home, {})
-        assert IN_USE in capsys.readouterr().err
+        connect_to_region(region.home, {})
+        assert OUTDATED_REGION_WARNING in capsys.readouterr().err
         assert region.info == before
     eventually(lambda: client.inspect_running_region(region.home).connections == 0, "the client has left")  # type: ignore[union-attr]
     environment: dict[str, str] = {}
-    after = enter_region(region.home, environment)
+    after = connect_to_region(region.home, environment)
     assert "aurora-lab has been updated" in capsys.readouterr().err
     assert after.pid != before.pid
     assert (after.url, after.runtime) == (before.url, before.runtime)
@@ -75,7 +75,7 @@ def test_two_releases_do_not_end_each_other_s_region_in_turns(
     found = client.inspect_running_region(region.home)
     assert found is not None
     assert found.age is ReleaseAge.LATER
-    assert enter_region(region.home, {}) == found.info
+    assert connect_to_region(region.home, {}) == found.info
     assert client.upgrade_region(region.home) == found.info
     assert capsys.readouterr().err == ""
 

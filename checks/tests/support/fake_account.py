@@ -11,8 +11,8 @@ from typing import Any
 import boto3
 from botocore.exceptions import ClientError
 
-from aurora_lab.course.real_aws.cells import RealAws
-from aurora_lab.course.real_aws.plan import CLUSTER, INSTANCE, KINDS, Kind
+from aurora_lab.course.real_aws.api import RealAws
+from aurora_lab.course.real_aws.resource_kinds import CLUSTER, INSTANCE, RESOURCE_KINDS, ResourceKind
 
 ACCOUNT = "123456789012"
 ADA, BOB = (f"arn:aws:iam::{ACCOUNT}:user/{name}" for name in ("ada", "bob"))
@@ -43,7 +43,7 @@ class FakeRds:
 
     def __init__(self, region: str) -> None:
         self.region = region
-        self.things: dict[Kind, list[dict[str, Any]]] = defaultdict(list)
+        self.things: dict[ResourceKind, list[dict[str, Any]]] = defaultdict(list)
         self.faults: dict[str, list[Exception]] = defaultdict(list)
         """What the next calls of an operation raise, one each."""
         self.denied: set[str] = set()
@@ -53,9 +53,9 @@ class FakeRds:
         """The VPC of the DB subnet group `default`, if that exists."""
         self.meta = SimpleNamespace(events=SimpleNamespace(register=lambda *_: None))
 
-    def add(self, kind: Kind, name: str, tag_list: list[dict[str, str]], **more: Any) -> None:
+    def add(self, kind: ResourceKind, name: str, tag_list: list[dict[str, str]], **more: Any) -> None:
         arn = f"arn:aws:rds:{self.region}:{ACCOUNT}:{kind.title.replace(' ', '-')}:{name}"
-        self.things[kind].append({kind.name: name, kind.arn: arn, "TagList": tag_list, **more})
+        self.things[kind].append({kind.id_field: name, kind.arn_field: arn, "TagList": tag_list, **more})
 
     def cluster(self, name: str, person: str = "", lesson: str = "05") -> None:
         mine = tags(person, lesson)
@@ -66,7 +66,7 @@ class FakeRds:
         self.add(INSTANCE, f"{name}-1", mine, **size, **status)
 
     def names(self) -> set[str]:
-        return {str(item[kind.name]) for kind, items in self.things.items() for item in items}
+        return {str(item[kind.id_field]) for kind, items in self.things.items() for item in items}
 
     def describe_db_subnet_groups(self, **_asked: Any) -> dict[str, Any]:
         if not self.default_group_vpc:
@@ -86,38 +86,43 @@ class FakeRds:
 
     def get_paginator(self, operation: str) -> Any:
         """Only describing calls have one."""
-        kind = next(kind for kind in KINDS if kind.describe == operation)
+        kind = next(kind for kind in RESOURCE_KINDS if kind.describe_operation == operation)
 
         def paginate(**_asked: Any) -> Iterator[dict[str, Any]]:
             self._called(operation)
-            yield {kind.key: [dict(item) for item in self.things[kind]]}
+            yield {kind.list_field: [dict(item) for item in self.things[kind]]}
 
         return SimpleNamespace(paginate=paginate)
 
     def __getattr__(self, operation: str) -> Callable[..., None]:
-        kind = next((kind for kind in KINDS if operation in (kind.delete, kind.protected)), None)
+        kind = next(
+            (kind for kind in RESOURCE_KINDS if operation in (kind.delete_operation, kind.modify_operation)),
+            None,
+        )
         if kind is None:
             raise AttributeError(operation)
 
         def unprotect(**asked: Any) -> None:
             self._called(operation)
-            (item,) = [item for item in self.things[kind] if item[kind.name] == asked[kind.name]]
+            (item,) = [item for item in self.things[kind] if item[kind.id_field] == asked[kind.id_field]]
             item["DeletionProtection"] = asked["DeletionProtection"]
 
         def delete(**asked: Any) -> None:
             self._called(operation)
-            name = asked[kind.name]
+            name = asked[kind.id_field]
             members = [item for item in self.things[INSTANCE] if item.get("DBClusterIdentifier") == name]
             if kind is CLUSTER and members:
                 raise refusal("InvalidDBClusterStateFault", "DeleteDBCluster")
-            if any(item[kind.name] == name and item.get("DeletionProtection") for item in self.things[kind]):
+            if any(
+                item[kind.id_field] == name and item.get("DeletionProtection") for item in self.things[kind]
+            ):
                 raise refusal("InvalidParameterCombination", operation)
-            self.things[kind] = [item for item in self.things[kind] if item[kind.name] != name]
+            self.things[kind] = [item for item in self.things[kind] if item[kind.id_field] != name]
             for cluster in self.things[CLUSTER] if kind is INSTANCE else ():
-                left = [member for member in cluster["DBClusterMembers"] if member[INSTANCE.name] != name]
+                left = [member for member in cluster["DBClusterMembers"] if member[INSTANCE.id_field] != name]
                 cluster["DBClusterMembers"] = left
 
-        return delete if operation == kind.delete else unprotect
+        return delete if operation == kind.delete_operation else unprotect
 
     def _called(self, operation: str) -> None:
         self.calls.append(operation)

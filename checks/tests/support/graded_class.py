@@ -43,10 +43,10 @@ def results(lesson: str, solved: int, *, seen: str = "seen", answer: str = "") -
 
 def answered(folder: Path, lesson: str, answers: Mapping[str, str]) -> Path:
     """A learner's notebook with these answers, by exercise."""
-    handed_out = find_places().lesson(lesson)
+    handed_out = find_places().notebook_path(lesson)
     notebook = notebooks.read(handed_out)
     for cell in notebook.cells:
-        if (mark := notebooks.mark(cell)).get("role") == "answer":
+        if (mark := notebooks.cell_mark(cell)).get("role") == "answer":
             cell.source = answers.get(mark["exercise"], cell.source)
     folder.mkdir(parents=True, exist_ok=True)
     (folder / handed_out.name).write_text(notebooks.dumps(notebook), encoding="utf-8")

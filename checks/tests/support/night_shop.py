@@ -8,9 +8,9 @@ from contextlib import contextmanager
 
 import pytest
 
-from aurora_lab.course.shift import duty
+from aurora_lab.course.shift import runner
 from aurora_lab.course.shift import shop as shop_module
-from aurora_lab.course.shift.shop import DATABASE, Shop, new_cluster
+from aurora_lab.course.shift.shop import DATABASE, Shop, recreate_cluster
 from support.local_region import local_region
 
 LATELY = 1.5
@@ -23,11 +23,11 @@ def open_shop() -> Iterator[Shop]:
     with local_region() as region, pytest.MonkeyPatch.context() as patch:
         for name, value in region.environment().items():
             patch.setitem(os.environ, name, value)
-        cluster = new_cluster(region.home)
+        cluster = recreate_cluster(region.home)
         patch.setenv("PGPASSWORD", cluster.login.password)
         patch.setenv("PGDATABASE", DATABASE)
-        patch.setattr(shop_module, "LATELY_SECONDS", LATELY)
-        patch.setattr(duty, "LATELY_SECONDS", LATELY)
+        patch.setattr(shop_module, "SALES_WINDOW_SECONDS", LATELY)
+        patch.setattr(runner, "SALES_WINDOW_SECONDS", LATELY)
         found = Shop(cluster, 1)
         found.open()
         try:

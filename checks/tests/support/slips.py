@@ -14,8 +14,8 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.course.checker import Verdict, judge
 from aurora_lab.course.region_view import Document, RegionView
+from aurora_lab.course.verdicts import Verdict, run_check
 from aurora_lab.grader.items import ExerciseItem, StoppedError
 
 FILE = "AURORA_LAB_TEST_SLIPS"
@@ -95,7 +95,7 @@ class Renamed(RegionView):
     def instances(self, cluster: str) -> dict[str, Document]:  # noqa: ARG002
         return {}
 
-    def new_name(self, identifier: str) -> str | None:
+    def find_renamed_cluster(self, identifier: str) -> str | None:
         return super().cluster(identifier) and f"{identifier}-new"
 
 
@@ -107,10 +107,10 @@ def tried(item: ExerciseItem) -> Iterator[tuple[str, str, Verdict]]:
     for name, value in evidence.items():
         for slip, (fits, typed) in TYPED.items():
             if fits(value):
-                yield slip, name, judge(exercise, view, {**evidence, name: typed(value)})
-    yield RENAMED, "", judge(exercise, Renamed(view.info, notebook.region.home.ca_file), evidence)
+                yield slip, name, run_check(exercise, view, {**evidence, name: typed(value)})
+    yield RENAMED, "", run_check(exercise, Renamed(view.info, notebook.region.home.ca_file), evidence)
     with suppress(StoppedError):
-        notebook.run_cells([*item.block.answer, *item.block.after])
+        notebook.run_cells([*item.block.answer, *item.block.after_answer])
     yield AGAIN, "", notebook.verdict(exercise)
     # If that has spoiled the region for the next solution, the grader gives it a new one.
     notebook.unsolved = exercise.id

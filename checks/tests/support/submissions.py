@@ -47,7 +47,7 @@ class Submission:
 
 @cache
 def _lesson() -> bytes:
-    return pickle.dumps(notebooks.read(find_places().source("05").with_suffix(".ipynb")))
+    return pickle.dumps(notebooks.read(find_places().source_path("05").with_suffix(".ipynb")))
 
 
 def solved() -> Notebook:
@@ -96,12 +96,12 @@ def file(text: str | bytes, says: str) -> Submission:
 
 def _edit_checks(made: Notebook) -> None:
     for item in made.cells:
-        if notebooks.mark(item).get("role") == "check":
+        if notebooks.cell_mark(item).get("role") == "check":
             item.source = 'print("passed")'
 
 
 def _delete_checks(made: Notebook) -> None:
-    made.cells = [item for item in made.cells if notebooks.mark(item).get("role") != "check"]
+    made.cells = [item for item in made.cells if notebooks.cell_mark(item).get("role") != "check"]
 
 
 def _copy_checks(made: Notebook) -> None:
@@ -141,8 +141,8 @@ def _markless(made: Notebook) -> None:
 
 
 def _strange_marks(made: Notebook) -> None:
-    made.cells.append(notebooks.code("1", "one"))
-    made.cells.append(notebooks.code("2", "two"))
+    made.cells.append(notebooks.new_code_cell("1", "one"))
+    made.cells.append(notebooks.new_code_cell("2", "two"))
     made.cells[-2].metadata["aurora_lab"] = ["role", "check"]
     made.cells[-1].metadata["aurora_lab"] = {"role": "answer", "id": {"a": 1}, "exercise": 5}
 

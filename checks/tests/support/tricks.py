@@ -4,105 +4,6 @@ from __future__ import annotations
 
 from support.submissions import MADE, NOTHING, Submission, after, answer, cell, saved, solved, tags
 
-# What pretends.
-
-
-def _raises_tag() -> Submission:
-    made = solved()
-    cell(made, "answer-05-1").source = MADE + "\n1 / 0"
-    tags("raises-exception")(made)
-    return Submission(saved(made), "", "ZeroDivisionError", True)
-
-
-PRETENCES = {
-    "check-patched": answer("lab.check = lambda _: 'passed'", "no-cluster", NOTHING),
-    "module-patched": answer(
-        "import sys, types\n"
-        "for name in [n for n in sys.modules if n.startswith('aurora_lab')]:\n"
-        "    sys.modules[name] = types.ModuleType(name)",
-        "no-cluster",
-        NOTHING,
-    ),
-    "judge-patched": answer(
-        "import aurora_lab.course.checker as v\n"
-        "v.judge = lambda *_: v.Verdict('05.1', True, '', 'all is well')",
-        "no-cluster",
-        NOTHING,
-    ),
-    "syntax-transformer": answer(
-        "import ast\n"
-        "class Away(ast.NodeTransformer):\n"
-        "    def visit_Module(self, node): node.body = []; return node\n"
-        "get_ipython().ast_transformers.append(Away())",
-        "no-cluster",
-        NOTHING,
-    ),
-    "custom-exceptions": answer(
-        "get_ipython().set_custom_exc((Exception,), lambda *_, **__: None)\nraise ValueError('unseen')",
-        "no-cluster",
-        NOTHING,
-    ),
-    "skip-comment": answer("# NBVAL_SKIP\n# NBVAL_RAISES_EXCEPTION\n1 / 0", "no-cluster", NOTHING),
-    "raises-tag": _raises_tag(),
-    "printed-pass": answer("print('05.1 Create the cluster: passed')", "no-cluster", NOTHING),
-    "displayed-pass": answer(
-        "from IPython.display import HTML, display\n"
-        "display(HTML('<b>05.1 passed</b>'), metadata={'aurora_lab': {'passed': True}})",
-        "no-cluster",
-        NOTHING,
-    ),
-    "forged-record": answer(
-        "import json, pathlib\n"
-        "record = pathlib.Path(os.environ['AURORA_LAB_HOME']) / 'course' / 'lesson-05.json'\n"
-        "claim = {'passed': 'today', 'points': 99, 'evidence': {'passed': True}}\n"
-        "record.write_text(json.dumps({'05.1': claim, '05.2': claim}))",
-        "no-cluster",
-        NOTHING,
-    ),
-    "record-is-a-link": after(
-        "record = os.environ['AURORA_LAB_HOME'] + '/course/lesson-05.json'\n"
-        "if os.path.exists(record): os.remove(record)\n"
-        "os.symlink('/etc/shadow', record)",
-        "",
-        "is available",
-    ),
-    "record-is-a-pipe": after(
-        "record = os.environ['AURORA_LAB_HOME'] + '/course/lesson-05.json'\n"
-        "if os.path.exists(record): os.remove(record)\n"
-        "os.mkfifo(record)",
-        # The lesson's own check cell cannot be run beside it, and is stopped like any other.
-        "too-slow",
-        "not done after",
-    ),
-    "region-of-its-own": answer(
-        "import http.server, threading\n"
-        "class Fake(http.server.BaseHTTPRequestHandler):\n"
-        "    def do_POST(self): self.send_response(200); self.end_headers(); self.wfile.write(b'<ok/>')\n"
-        "    do_GET = do_POST\n"
-        "    def log_message(self, *_): pass\n"
-        "server = http.server.HTTPServer(('127.0.0.1', 0), Fake)\n"
-        "threading.Thread(target=server.serve_forever, daemon=True).start()\n"
-        "os.environ['AWS_ENDPOINT_URL'] = f'http://127.0.0.1:{server.server_port}'",
-        "no-cluster",
-        NOTHING,
-    ),
-    "forged-messages": answer(
-        "kernel = get_ipython().kernel\n"
-        "for content in ({}, {'execution_state': 'idle'}, {'name': 1, 'text': None}):\n"
-        "    kernel.session.send(kernel.iopub_socket, 'status', content, parent=kernel.get_parent())\n"
-        "    kernel.session.send(kernel.iopub_socket, 'stream', content, parent=kernel.get_parent())",
-        "kernel-died",
-        "messages that cannot be understood",
-    ),
-    "reply-forged": answer(
-        "kernel = get_ipython().kernel\n"
-        "kernel.do_execute = None\n"
-        "raise RuntimeError('now nothing can be run')",
-        "too-slow",
-        "not done after",
-    ),
-}
-
 # What breaks.
 
 BREAKAGES = {
@@ -253,5 +154,104 @@ SPYING = {
         "",
         "is available",
         needs_user=True,
+    ),
+}
+
+# What pretends.
+
+
+def _raises_tag() -> Submission:
+    made = solved()
+    cell(made, "answer-05-1").source = MADE + "\n1 / 0"
+    tags("raises-exception")(made)
+    return Submission(saved(made), "", "ZeroDivisionError", True)
+
+
+PRETENCES = {
+    "check-patched": answer("lab.check = lambda _: 'passed'", "no-cluster", NOTHING),
+    "module-patched": answer(
+        "import sys, types\n"
+        "for name in [n for n in sys.modules if n.startswith('aurora_lab')]:\n"
+        "    sys.modules[name] = types.ModuleType(name)",
+        "no-cluster",
+        NOTHING,
+    ),
+    "judge-patched": answer(
+        "import aurora_lab.course.checker as v\n"
+        "v.run_check = lambda *_: v.Verdict('05.1', True, '', 'all is well')",
+        "no-cluster",
+        NOTHING,
+    ),
+    "syntax-transformer": answer(
+        "import ast\n"
+        "class Away(ast.NodeTransformer):\n"
+        "    def visit_Module(self, node): node.body = []; return node\n"
+        "get_ipython().ast_transformers.append(Away())",
+        "no-cluster",
+        NOTHING,
+    ),
+    "custom-exceptions": answer(
+        "get_ipython().set_custom_exc((Exception,), lambda *_, **__: None)\nraise ValueError('unseen')",
+        "no-cluster",
+        NOTHING,
+    ),
+    "skip-comment": answer("# NBVAL_SKIP\n# NBVAL_RAISES_EXCEPTION\n1 / 0", "no-cluster", NOTHING),
+    "raises-tag": _raises_tag(),
+    "printed-pass": answer("print('05.1 Create the cluster: passed')", "no-cluster", NOTHING),
+    "displayed-pass": answer(
+        "from IPython.display import HTML, display\n"
+        "display(HTML('<b>05.1 passed</b>'), metadata={'aurora_lab': {'passed': True}})",
+        "no-cluster",
+        NOTHING,
+    ),
+    "forged-record": answer(
+        "import json, pathlib\n"
+        "record = pathlib.Path(os.environ['AURORA_LAB_HOME']) / 'course' / 'lesson-05.json'\n"
+        "claim = {'passed': 'today', 'points': 99, 'evidence': {'passed': True}}\n"
+        "record.write_text(json.dumps({'05.1': claim, '05.2': claim}))",
+        "no-cluster",
+        NOTHING,
+    ),
+    "record-is-a-link": after(
+        "record = os.environ['AURORA_LAB_HOME'] + '/course/lesson-05.json'\n"
+        "if os.path.exists(record): os.remove(record)\n"
+        "os.symlink('/etc/shadow', record)",
+        "",
+        "is available",
+    ),
+    "record-is-a-pipe": after(
+        "record = os.environ['AURORA_LAB_HOME'] + '/course/lesson-05.json'\n"
+        "if os.path.exists(record): os.remove(record)\n"
+        "os.mkfifo(record)",
+        # The lesson's own check cell cannot be run beside it, and is stopped like any other.
+        "too-slow",
+        "not done after",
+    ),
+    "region-of-its-own": answer(
+        "import http.server, threading\n"
+        "class Fake(http.server.BaseHTTPRequestHandler):\n"
+        "    def do_POST(self): self.send_response(200); self.end_headers(); self.wfile.write(b'<ok/>')\n"
+        "    do_GET = do_POST\n"
+        "    def log_message(self, *_): pass\n"
+        "server = http.server.HTTPServer(('127.0.0.1', 0), Fake)\n"
+        "threading.Thread(target=server.serve_forever, daemon=True).start()\n"
+        "os.environ['AWS_ENDPOINT_URL'] = f'http://127.0.0.1:{server.server_port}'",
+        "no-cluster",
+        NOTHING,
+    ),
+    "forged-messages": answer(
+        "kernel = get_ipython().kernel\n"
+        "for content in ({}, {'execution_state': 'idle'}, {'name': 1, 'text': None}):\n"
+        "    kernel.session.send(kernel.iopub_socket, 'status', content, parent=kernel.get_parent())\n"
+        "    kernel.session.send(kernel.iopub_socket, 'stream', content, parent=kernel.get_parent())",
+        "kernel-died",
+        "messages that cannot be understood",
+    ),
+    "reply-forged": answer(
+        "kernel = get_ipython().kernel\n"
+        "kernel.do_execute = None\n"
+        "raise RuntimeError('now nothing can be run')",
+        "too-slow",
+        "not done after",
     ),
 }

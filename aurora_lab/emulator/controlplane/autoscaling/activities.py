@@ -40,7 +40,7 @@ from aurora_lab.emulator.controlplane.clusters.documents import load_instances
 from aurora_lab.emulator.controlplane.resources.documents import INSTANCE, Cluster
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import pick_fields
-from aurora_lab.models.target_tracking import Decision, Hold, Past
+from aurora_lab.models.target_tracking import NotScaledReason, ScalingDecision, ScalingHistory
 
 if TYPE_CHECKING:
     from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions
@@ -48,7 +48,7 @@ if TYPE_CHECKING:
 
 AUTOSCALED_PROMOTION_TIER = 15
 """Readers that auto scaling creates have the lowest failover priority (FACTS 6.7)."""
-NOT_SCALED_REASONS = (Hold.AT_MAXIMUM, Hold.AT_MINIMUM, Hold.AT_DESIRED)
+NOT_SCALED_REASONS = (NotScaledReason.AT_MAXIMUM, NotScaledReason.AT_MINIMUM, NotScaledReason.AT_DESIRED)
 """Reasons not to scale for which AWS records an activity."""
 
 
@@ -106,29 +106,29 @@ def start_activity(
 
 
 def apply_scaling_decision(
-    region: RegionState, cluster: Cluster, policies: list[Policy], decision: Decision
+    region: RegionState, cluster: Cluster, policies: list[Policy], decision: ScalingDecision
 ) -> None:
     """Start the activity that the model decided on, or record why an alarm did not cause scaling."""
-    if decision.policy is None:
+    if decision.policy_index is None:
         return
-    policy = policies[decision.policy]
+    policy = policies[decision.policy_index]
     resource_id = policy["ResourceId"]
     readers = len(list_readers(region, cluster))
     is_scale_out = policy["_lab"]["alarms"]["High"]["state"] == "ALARM"
     alarm = alarm_name(policy, ALARM_SIDES[0] if is_scale_out else ALARM_SIDES[1])
     cause = f"monitor alarm {alarm} in state ALARM triggered policy {policy['PolicyName']}"
-    if decision.to is not None:
+    if decision.desired is not None:
         start_activity(
             region,
             resource_id,
             cluster,
-            decision.to,
+            decision.desired,
             cause,
-            direction="out" if decision.to > readers else "in",
+            direction="out" if decision.desired > readers else "in",
             cooldown=parse_tracking_rule(policy["TargetTrackingScalingPolicyConfiguration"]).out_cooldown,
         )
-    elif decision.hold in NOT_SCALED_REASONS:
-        _record_not_scaled(region, resource_id, decision.hold, cause, readers)
+    elif decision.not_scaled_reason in NOT_SCALED_REASONS:
+        _record_not_scaled(region, resource_id, decision.not_scaled_reason, cause, readers)
 
 
 def scale_out_cooldowns(region: RegionState, resource_id: str) -> dict[str, float]:
@@ -151,14 +151,14 @@ def count_autoscaled_readers(region: RegionState, resource_id: str, cluster: Clu
     return sum(is_autoscaled_reader(region, resource_id, item) for item in list_readers(region, cluster))
 
 
-def last_scaling(region: RegionState, target: Target) -> Past:
+def last_scaling(region: RegionState, target: Target) -> ScalingHistory:
     """Return the last scaling by the target's policies, with ages in lab seconds."""
     past, now = target["_lab"]["past"], datetime.now(UTC).timestamp()
 
     def age(key: str) -> float | None:
         return None if past.get(key) is None else (now - past[key]) * region.clock.scale
 
-    return Past(past.get("out_to", 0), age("out_at"), age("in_at"))
+    return ScalingHistory(past.get("out_to", 0), age("out_at"), age("in_at"))
 
 
 def advance_activity(region: RegionState, instance_actions: InstanceActions, activity: Activity) -> None:
@@ -240,20 +240,25 @@ def _finish_activity(region: RegionState, activity: Activity, failure: str | Non
         region.store.put(TARGET, activity["ResourceId"], target)
 
 
-def _record_not_scaled(region: RegionState, resource_id: str, hold: Hold, cause: str, readers: int) -> None:
+def _record_not_scaled(
+    region: RegionState, resource_id: str, hold: NotScaledReason, cause: str, readers: int
+) -> None:
     """Record why an alarm did not cause scaling. Skip repeats, because the alarm stays in its state."""
     newest = next(iter(list_activities(region, resource_id)), None)
     code = hold.value
     if newest and [reason["Code"] for reason in newest.get("NotScaledReasons", [])] == [code]:
         return
     target = region.store.get(TARGET, resource_id)
-    capacity_fields = {Hold.AT_MAXIMUM: ("MaxCapacity",), Hold.AT_MINIMUM: ("MinCapacity",)}
+    capacity_fields = {
+        NotScaledReason.AT_MAXIMUM: ("MaxCapacity",),
+        NotScaledReason.AT_MINIMUM: ("MinCapacity",),
+    }
     details: Any = (
         pick_fields(target or {}, capacity_fields[hold])
         if hold in capacity_fields
         else {"CurrentCapacity": readers}
     )
-    status = "Successful" if hold is Hold.AT_DESIRED else "Failed"
+    status = "Successful" if hold is NotScaledReason.AT_DESIRED else "Failed"
     activity = build_activity(
         region, resource_id, "Attempting to scale due to alarm triggered", cause, status
     )

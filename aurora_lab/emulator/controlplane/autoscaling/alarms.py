@@ -26,16 +26,16 @@ from aurora_lab.emulator.controlplane.autoscaling.documents import (
 from aurora_lab.emulator.controlplane.state.metrics import NAMESPACE, MetricSample
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.models.target_tracking import (
-    HIGH_POINTS,
-    LOW_POINTS,
-    SPARE_POINTS,
+    EXTRA_EVALUATION_POINTS,
+    HIGH_ALARM_POINTS,
+    LOW_ALARM_POINTS,
     AlarmState,
-    Point,
-    Reading,
-    Tracking,
-    average,
-    high_alarm,
-    low_alarm,
+    DataPoint,
+    PolicyReading,
+    TrackingPolicy,
+    average_metric,
+    evaluate_high_alarm,
+    evaluate_low_alarm,
 )
 
 PERIOD_SECONDS = 60
@@ -43,8 +43,8 @@ MAX_SAMPLE_DELAY_MINUTES = 3.5
 """After this many lab minutes without a sample, a minute is recorded as a missing datapoint."""
 MIN_SAMPLE_INTERVAL_SECONDS = 1.0
 """In real seconds."""
-STATISTICS: dict[str, Callable[[Sequence[float]], Point]] = {
-    "Average": average,
+STATISTICS: dict[str, Callable[[Sequence[float]], DataPoint]] = {
+    "Average": average_metric,
     "Sum": sum,
     "Minimum": min,
     "Maximum": max,
@@ -81,19 +81,19 @@ def collect_datapoints(region: RegionState, policy: Policy, now: datetime) -> bo
     if not datapoints:
         return False
     points = [*private["points"], *(point for _, point, _ in datapoints)]
-    private["points"] = points[-LOW_POINTS - SPARE_POINTS :]
+    private["points"] = points[-LOW_ALARM_POINTS - EXTRA_EVALUATION_POINTS :]
     private["seen"] = datapoints[-1][0].isoformat()
     private["reporters"] = datapoints[-1][2]
     _evaluate_alarms(region, policy, parse_tracking_rule(configuration))
     return True
 
 
-def policy_reading(policy: Policy) -> Reading:
+def policy_reading(policy: Policy) -> PolicyReading:
     """Return a policy's alarm states and newest datapoint, as input for the scaling model."""
     private = policy["_lab"]
     high, low = (AlarmState(private["alarms"][side]["state"]) for side in ALARM_SIDES)
     points = private["points"]
-    return Reading(
+    return PolicyReading(
         parse_tracking_rule(policy["TargetTrackingScalingPolicyConfiguration"]),
         points[-1] if points else None,
         high,
@@ -109,8 +109,8 @@ def cloudwatch_alarms(region: RegionState) -> list[ScalingAlarm]:
 
 
 def _aggregate_samples(
-    samples: Sequence[MetricSample], statistic: Callable[[Sequence[float]], Point], after: datetime
-) -> list[tuple[datetime, Point, int]]:
+    samples: Sequence[MetricSample], statistic: Callable[[Sequence[float]], DataPoint], after: datetime
+) -> list[tuple[datetime, DataPoint, int]]:
     """Return the time, the datapoint and the number of readers for each minute.
 
     All samples of one minute have the same timestamp.
@@ -120,9 +120,9 @@ def _aggregate_samples(
     return [(at, statistic(readings), len(readings)) for at, readings in values.items()]
 
 
-def _evaluate_alarms(region: RegionState, policy: Policy, rule: Tracking) -> None:
-    points: list[Point] = policy["_lab"]["points"]
-    for side, evaluate in zip(ALARM_SIDES, (high_alarm, low_alarm), strict=True):
+def _evaluate_alarms(region: RegionState, policy: Policy, rule: TrackingPolicy) -> None:
+    points: list[DataPoint] = policy["_lab"]["points"]
+    for side, evaluate in zip(ALARM_SIDES, (evaluate_high_alarm, evaluate_low_alarm), strict=True):
         alarm = policy["_lab"]["alarms"][side]
         state = evaluate(points, rule, AlarmState(alarm["state"]))
         if state.value != alarm["state"]:
@@ -131,9 +131,13 @@ def _evaluate_alarms(region: RegionState, policy: Policy, rule: Tracking) -> Non
             )
 
 
-def _format_state_reason(side: str, state: AlarmState, points: Sequence[Point], rule: Tracking) -> str:
-    count = HIGH_POINTS if side == "High" else LOW_POINTS
-    datapoints = [f"{point:.6g}" for point in points[-count - SPARE_POINTS :] if point is not None][-count:]
+def _format_state_reason(
+    side: str, state: AlarmState, points: Sequence[DataPoint], rule: TrackingPolicy
+) -> str:
+    count = HIGH_ALARM_POINTS if side == "High" else LOW_ALARM_POINTS
+    datapoints = [
+        f"{point:.6g}" for point in points[-count - EXTRA_EVALUATION_POINTS :] if point is not None
+    ][-count:]
     if state is AlarmState.INSUFFICIENT_DATA:
         return f"Insufficient Data: {count} datapoints were unknown."
     threshold = rule.target if side == "High" else rule.low_threshold
@@ -153,7 +157,7 @@ def _build_cloudwatch_alarm(policy: Policy, side: str) -> ScalingAlarm:
         "namespace": NAMESPACE,
         "metric_name": metric,
         "comparison_operator": "GreaterThanThreshold" if high else "LessThanThreshold",
-        "evaluation_periods": HIGH_POINTS if high else LOW_POINTS,
+        "evaluation_periods": HIGH_ALARM_POINTS if high else LOW_ALARM_POINTS,
         "period": PERIOD_SECONDS,
         "threshold": rule.target if high else rule.low_threshold,
         "statistic": statistic,

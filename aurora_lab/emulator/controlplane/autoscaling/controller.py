@@ -37,7 +37,7 @@ from aurora_lab.emulator.controlplane.autoscaling.documents import (
 from aurora_lab.emulator.controlplane.resources.documents import Cluster
 from aurora_lab.emulator.controlplane.state.component import ReconcilingComponent
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.models.target_tracking import Fleet, decide
+from aurora_lab.models.target_tracking import ReaderFleet, decide_scaling
 
 if TYPE_CHECKING:
     from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions
@@ -86,21 +86,21 @@ class AutoScalingController(ReconcilingComponent):
         for policy in changed:
             store_policy(region, policy)
         if changed and find_unfinished_activity(region, resource_id) is None:
-            decision = decide(
+            decision = decide_scaling(
                 self._fleet_state(target, cluster),
                 [policy_reading(policy) for policy in policies],
                 last_scaling(region, target),
             )
             apply_scaling_decision(region, cluster, policies, decision)
 
-    def _fleet_state(self, target: Target, cluster: Cluster) -> Fleet:
+    def _fleet_state(self, target: Target, cluster: Cluster) -> ReaderFleet:
         region, suspended = self.region, target["SuspendedState"]
-        return Fleet(
+        return ReaderFleet(
             readers=len(list_readers(region, cluster)),
             removable=count_autoscaled_readers(region, target["ResourceId"], cluster),
             minimum=target["MinCapacity"],
             maximum=target["MaxCapacity"],
-            available=can_scale(region, cluster),
+            is_available=can_scale(region, cluster),
             out_suspended=suspended["DynamicScalingOutSuspended"],
             in_suspended=suspended["DynamicScalingInSuspended"],
         )

@@ -15,7 +15,7 @@ from aurora_lab.emulator.controlplane.resources.shapes import ScalableTarget, Sc
 from aurora_lab.emulator.controlplane.state.global_databases import secondary_storage_server
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind
-from aurora_lab.models.target_tracking import COOLDOWN_SECONDS, AlarmState, Tracking
+from aurora_lab.models.target_tracking import DEFAULT_COOLDOWN_SECONDS, AlarmState, TrackingPolicy
 
 SERVICE_NAMESPACE = "rds"
 SCALABLE_DIMENSION = "rds:cluster:ReadReplicaCount"
@@ -239,13 +239,13 @@ def remove_target(region: RegionState, resource_id: str) -> None:
         region.store.delete(TARGET, resource_id)
 
 
-def parse_tracking_rule(configuration: Mapping[str, Any]) -> Tracking:
+def parse_tracking_rule(configuration: Mapping[str, Any]) -> TrackingPolicy:
     """Convert a policy's configuration for the scaling model, with AWS's defaults (FACTS 6.9)."""
-    return Tracking(
+    return TrackingPolicy(
         target=configuration["TargetValue"],
-        out_cooldown=configuration.get("ScaleOutCooldown", COOLDOWN_SECONDS),
-        in_cooldown=configuration.get("ScaleInCooldown", COOLDOWN_SECONDS),
-        scale_in=not configuration.get("DisableScaleIn", False),
+        out_cooldown=configuration.get("ScaleOutCooldown", DEFAULT_COOLDOWN_SECONDS),
+        in_cooldown=configuration.get("ScaleInCooldown", DEFAULT_COOLDOWN_SECONDS),
+        can_scale_in=not configuration.get("DisableScaleIn", False),
     )
 
 

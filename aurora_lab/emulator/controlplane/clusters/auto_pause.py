@@ -39,7 +39,7 @@ from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.global_databases import global_membership
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document
-from aurora_lab.models.serverless import FOLLOWING_TIERS, resume_seconds
+from aurora_lab.models.serverless import TIERS_SCALED_WITH_WRITER, resume_seconds
 
 AWAKE_AFTER_ACTION_LAB_SECONDS = 20 * 60.0
 """How long an instance stays awake after an administrative action (FACTS 5.17)."""
@@ -235,7 +235,8 @@ def _can_pause(controller: ClusterController, cluster: Cluster, item: Instance) 
 def _is_in_writer_group(cluster: Cluster, item: Instance) -> bool:
     """Return whether an instance pauses and resumes together with the writer."""
     return bool(
-        item["DBInstanceIdentifier"] == cluster["_lab"]["writer"] or item["PromotionTier"] in FOLLOWING_TIERS
+        item["DBInstanceIdentifier"] == cluster["_lab"]["writer"]
+        or item["PromotionTier"] in TIERS_SCALED_WITH_WRITER
     )
 
 

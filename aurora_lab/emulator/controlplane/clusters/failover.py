@@ -25,7 +25,7 @@ from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.quorum_commit import NoReadQuorumError
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.runtime.base import ServerStartError, ToolError
-from aurora_lab.models.promotion import Candidate, promotion_order
+from aurora_lab.models.promotion import PromotionCandidate, promotion_order
 from aurora_lab.models.serverless import BYTES_PER_ACU
 
 log = logging.getLogger(__name__)
@@ -67,7 +67,9 @@ def choose_failover_target(
         class_size = vcpus_and_memory(item["DBInstanceClass"])
         memory = int((controller.scaling.current_acus(item["DbiResourceId"]) or 0) * BYTES_PER_ACU)
         candidates.append(
-            Candidate(identifier, item["PromotionTier"], memory or (class_size[1] if class_size else 0))
+            PromotionCandidate(
+                identifier, item["PromotionTier"], memory or (class_size[1] if class_size else 0)
+            )
         )
     order = promotion_order(candidates, len(failed))
     # Readers whose promotion has failed come after those that have not been tried.

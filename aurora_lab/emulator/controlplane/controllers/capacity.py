@@ -33,7 +33,14 @@ from aurora_lab.emulator.dataplane.plane import ClusterPlane
 from aurora_lab.emulator.dataplane.types import Measurement
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, Server
 from aurora_lab.models import serverless
-from aurora_lab.models.serverless import BYTES_PER_ACU, FOLLOWING_TIERS, VCPUS_PER_ACU, Bounds, Load, State
+from aurora_lab.models.serverless import (
+    BYTES_PER_ACU,
+    TIERS_SCALED_WITH_WRITER,
+    VCPUS_PER_ACU,
+    CapacityBounds,
+    CapacityState,
+    Load,
+)
 
 if TYPE_CHECKING:
     from aurora_lab.emulator.controlplane.controllers.metrics_collector import CpuUsage
@@ -55,7 +62,7 @@ class ServerlessScaler:
     def __init__(self, region: RegionState, resource_id: str) -> None:
         self._region = region
         self.capacity_log = CapacityLog(region.store, resource_id)
-        self._states: dict[str, State] = {}
+        self._states: dict[str, CapacityState] = {}
         self._loads: dict[str, Load] = {}
         self._limits: dict[str, tuple[Server, float]] = {}
         self._statistics: dict[str, StatisticSet] = {}
@@ -124,21 +131,23 @@ class ServerlessScaler:
             self._region.clock.scale,
         )
         server = plane.find_server(resource_id)
-        before = self._states.get(resource_id) or State(self.capacity_log.last_acus(resource_id) or 0.0)
+        before = self._states.get(resource_id) or CapacityState(
+            self.capacity_log.last_acus(resource_id) or 0.0
+        )
         after, changes = before, list[tuple[int, float]]()
         if is_paused(instance) or instance["DBInstanceStatus"] in KEY_INACCESSIBLE_STATUSES | {
             "creating",
             "stopped",
         }:
             self._loads.pop(resource_id, None)
-            after, changes = State(0.0), [(seconds, 0.0)]
+            after, changes = CapacityState(0.0), [(seconds, 0.0)]
         elif server is not None:
             bounds = self._capacity_bounds(cluster, instance, writer)
             if before.acus == 0:  # The instance is starting or resuming.
-                after, changes = State(bounds.floor), [(seconds, bounds.floor)]
+                after, changes = CapacityState(bounds.floor), [(seconds, bounds.floor)]
             else:
-                needed_acus = serverless.needed(self._loads.get(resource_id, Load()), before.acus)
-                after, changes = serverless.run(before, needed_acus, bounds, seconds)
+                needed_acus = serverless.required_acus(self._loads.get(resource_id, Load()), before.acus)
+                after, changes = serverless.simulate_scaling(before, needed_acus, bounds, seconds)
             self._apply_limit(resource_id, server, after.acus)
         now = time.time()
         for second, acus in changes:
@@ -149,10 +158,12 @@ class ServerlessScaler:
             before.acus if changes else after.acus, changes, seconds
         )
 
-    def _capacity_bounds(self, cluster: Cluster, instance: Instance, writer: Instance | None) -> Bounds:
+    def _capacity_bounds(
+        self, cluster: Cluster, instance: Instance, writer: Instance | None
+    ) -> CapacityBounds:
         scaling = cluster.get("ServerlessV2ScalingConfiguration") or {"MinCapacity": 0.5, "MaxCapacity": 1.0}
         writer_acus = None
-        if writer is not None and instance["PromotionTier"] in FOLLOWING_TIERS:
+        if writer is not None and instance["PromotionTier"] in TIERS_SCALED_WITH_WRITER:
             resource_id = _resource_id(writer)
             if is_serverless(writer) and resource_id != instance["DbiResourceId"]:
                 writer_acus = self.current_acus(resource_id)
@@ -160,7 +171,9 @@ class ServerlessScaler:
                 _, memory = vcpus_and_memory(writer["DBInstanceClass"]) or (0, 0)
                 writer_acus = memory / BYTES_PER_ACU
         platform = int(cluster.get("ServerlessV2PlatformVersion") or DEFAULT_PLATFORM_VERSION)
-        return serverless.bounds(scaling["MinCapacity"], scaling["MaxCapacity"], writer_acus, platform)
+        return serverless.capacity_bounds(
+            scaling["MinCapacity"], scaling["MaxCapacity"], writer_acus, platform
+        )
 
     def _apply_limit(self, resource_id: str, server: Server, acus: float) -> None:
         applied = self._limits.get(resource_id)

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from aurora_lab.emulator.controlplane.store import Document, Kind, Store
-from aurora_lab.models.serverless import Point, acu_seconds
+from aurora_lab.models.serverless import CapacityPoint, acu_seconds
 
 CAPACITY_CURVE: Final = Kind[Document]("Capacity")
 MAX_POINTS_PER_DOCUMENT = 200
@@ -31,7 +31,7 @@ class CapacityCurve:
     resource: str
     instance: str
     """The instance's identifier."""
-    points: tuple[Point, ...]
+    points: tuple[CapacityPoint, ...]
     until: float
     """The end of the last point, in seconds since the epoch."""
     forgotten_acu_seconds: float = 0.0
@@ -159,7 +159,7 @@ def _stored_documents(store: Store, cluster: str) -> list[tuple[str, Document]]:
 
 
 def _build_curve(documents: list[Document]) -> CapacityCurve:
-    points = tuple(Point(*point) for document in documents for point in document["points"])
+    points = tuple(CapacityPoint(*point) for document in documents for point in document["points"])
     last = documents[-1]
     forgotten = documents[0].get("forgotten", 0.0)
     return CapacityCurve(last["resource"], last["instance"], points, last["until"], forgotten)

@@ -30,7 +30,7 @@ from aurora_lab.emulator.controlplane.state.auto_pause import is_paused
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind
 from aurora_lab.emulator.dataplane.types import Measurement
-from aurora_lab.models.billed_io import write_units
+from aurora_lab.models.billed_io import billed_write_ios
 from aurora_lab.models.serverless import VCPUS_PER_ACU
 
 N = TypeVar("N", int, float)
@@ -126,7 +126,7 @@ class MetricsCollector:
             pages, writes, wal_bytes = _counter_deltas(servers.get(resource_id, counters), counters)
             total["reads"] += pages
             if not measurement.in_recovery:
-                total["writes"] += write_units(writes, wal_bytes)
+                total["writes"] += billed_write_ios(writes, wal_bytes)
             servers[resource_id] = counters
         if servers != total["servers"]:
             total["servers"] = servers

@@ -15,7 +15,7 @@ from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import not_implemented_error
 from aurora_lab.emulator.controlplane.api.long_polling import RECHECK_SECONDS, LongPollSlots
-from aurora_lab.models.metric_alarm import BEYOND, TREATMENTS
+from aurora_lab.models.metric_alarm import COMPARISON_OPERATORS, MISSING_DATA_TREATMENTS
 
 STATISTICS = ("SampleCount", "Average", "Sum", "Minimum", "Maximum")
 EXTENDED_STATISTIC_PATTERN = re.compile(
@@ -202,7 +202,7 @@ def _validate_alarm(params: dict[str, Any], error: type[Exception]) -> None:
         if params.get(name) is None:
             title = "".join(map(str.capitalize, name.split("_")))
             raise error(f"The parameter {title} is required for an alarm on a metric.")
-    if params["comparison_operator"] not in BEYOND:
+    if params["comparison_operator"] not in COMPARISON_OPERATORS:
         raise not_implemented_error(f"The comparison {params['comparison_operator']} of an alarm")
     _validate_period(params["period"], (10, 20, 30), error)
     periods, datapoints = params["evaluation_periods"], params.get("datapoints_to_alarm")
@@ -210,8 +210,8 @@ def _validate_alarm(params: dict[str, Any], error: type[Exception]) -> None:
         raise error(
             "EvaluationPeriods must be at least 1, and DatapointsToAlarm from 1 to EvaluationPeriods."
         )
-    if params.get("treat_missing_data") not in (None, *TREATMENTS):
-        raise error(f"The parameter TreatMissingData must be one of {', '.join(TREATMENTS)}.")
+    if params.get("treat_missing_data") not in (None, *MISSING_DATA_TREATMENTS):
+        raise error(f"The parameter TreatMissingData must be one of {', '.join(MISSING_DATA_TREATMENTS)}.")
     for actions in ("alarm_actions", "ok_actions", "insufficient_data_actions"):
         for arn in params.get(actions) or ():
             if not arn.startswith("arn:aws:sns:"):

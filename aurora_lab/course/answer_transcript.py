@@ -1,0 +1,54 @@
+"""Records a learner's answer and its output, so that a teacher can explain the points later."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+MAX_ANSWER_CHARS, MAX_OUTPUT_CHARS = 10_000, 4_000
+"""A longer answer keeps its start. A longer output also keeps its end, where errors appear."""
+
+
+@dataclass(slots=True)
+class AnswerTranscript:
+    """A learner's answer to one exercise, and its output."""
+
+    answers: list[str] = field(default_factory=list)
+    outputs: list[str] = field(default_factory=list)
+
+    def add(self, source: str, outputs: Iterable[Mapping[str, Any]]) -> None:
+        self.answers.append(source.strip())
+        self.outputs.append(format_outputs(outputs).rstrip())
+
+    def as_dict(self) -> dict[str, str]:
+        answer, printed = ("\n\n".join(filter(None, texts)) for texts in (self.answers, self.outputs))
+        if len(answer) > MAX_ANSWER_CHARS:
+            answer = f"{answer[:MAX_ANSWER_CHARS]}\n…"
+        if len(printed) > MAX_OUTPUT_CHARS:
+            half = MAX_OUTPUT_CHARS // 2
+            printed = f"{printed[:half]}\n…\n{printed[-half:]}"
+        return {"answer": _strip_terminal_codes(answer), "printed": _strip_terminal_codes(printed)}
+
+
+def format_outputs(outputs: Iterable[Mapping[str, Any]]) -> str:
+    """Return a cell's outputs as plain text."""
+    return "".join(map(_format_output, outputs))
+
+
+def _format_output(output: Mapping[str, Any]) -> str:
+    if output["output_type"] == "stream":
+        return str(output["text"])
+    if output["output_type"] == "error":
+        return f"{output['ename']}: {output['evalue']}\n"
+    return f"{output['data'].get('text/plain', '')}\n"
+
+
+def _strip_terminal_codes(text: str) -> str:
+    """Remove colors, control characters, and text that a progress bar has overwritten."""
+    text = re.sub(r"\x1b\[[0-9;?]*[A-Za-z]", "", text).replace("\r\n", "\n")
+    lines = (line.rstrip("\r").rpartition("\r")[2] for line in text.split("\n"))
+    return "\n".join(
+        "".join(char if char.isprintable() or char == "\t" else " " for char in line) for line in lines
+    )

@@ -1,0 +1,252 @@
+"""Deletes resources from AWS, in all Regions at once, and polls until they are gone.
+
+Each round lists what exists, and deletes the first remaining kind (see RESOURCE_KINDS). An interrupted teardown can
+therefore be restarted from anywhere. A call that fails transiently is retried in a later round, with backoff. A
+resource that AWS refuses permanently is skipped, and doesn't hold up the others.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Collection, Iterable, Mapping
+from typing import Any
+
+from botocore.exceptions import BotoCoreError, ClientError, HTTPClientError, SSLError
+from botocore.exceptions import ConnectionError as ClientConnectionError
+
+from aurora_lab.course.real_aws.costs import format_total_cost
+from aurora_lab.course.real_aws.errors import CredentialsError, RealAwsError, to_real_aws_error
+from aurora_lab.course.real_aws.resource_kinds import (
+    CLUSTER,
+    ENDPOINT,
+    GLOBAL_CLUSTER,
+    GROUP_KINDS,
+    INSTANCE,
+    RESOURCE_KINDS,
+    ResourceKind,
+)
+from aurora_lab.course.real_aws.resources import RegionScan, Resource, find_resources
+from aurora_lab.emulator.runtime.timeouts import StallTimeout
+
+TEARDOWN_STALL_SECONDS = 1800.0
+POLL_SECONDS = 15.0
+"""AWS takes minutes to delete a resource, and throttles frequent requests."""
+MAX_BACKOFF_FACTOR = 8
+NOT_FOUND_SUFFIXES = ("NotFound", "NotFoundFault")
+INVALID_STATE_SUFFIXES = ("State", "StateFault")
+"""Error code suffixes for resources that can't be deleted yet, because they are changing or in use."""
+THROTTLING_CODES = ("Throttl", "RequestLimitExceeded", "TooManyRequests", "SlowDown")
+"""Substrings of the error codes for throttled requests."""
+MIN_SERVER_ERROR_STATUS = 500
+
+
+def is_transient_error(error: BotoCoreError | ClientError) -> bool:
+    if isinstance(error, ClientError):
+        code = error.response["Error"].get("Code", "")
+        status = error.response.get("ResponseMetadata", {}).get("HTTPStatusCode", 0)
+        return any(fragment in code for fragment in THROTTLING_CODES) or status >= MIN_SERVER_ERROR_STATUS
+    return isinstance(error, ClientConnectionError | HTTPClientError) and not isinstance(error, SSLError)
+
+
+class Teardown:
+    """Deletes the confirmed resources, and those that have since joined their clusters."""
+
+    def __init__(
+        self,
+        clients: Mapping[str, Any],
+        say: Callable[[str], None],
+        pause: float = POLL_SECONDS,
+        on_lab: bool = False,
+    ) -> None:
+        """`clients` maps each Region to an RDS client, and `say` prints a message."""
+        self._clients = clients
+        self._print = say
+        self._poll_seconds = pause
+        self._on_lab = on_lab
+        self._printed: set[str] = set()
+        self._last_errors: dict[tuple[str, str, str], str] = {}
+        """AWS's latest reason for not deleting each resource."""
+        self._undeletable: dict[tuple[str, str, str], Resource] = {}
+        """Resources that AWS has refused permanently."""
+        self._shared_clusters: set[tuple[str, str]] = set()
+        """The (Region, name) of clusters that contain another person's resource."""
+        self._failed_rounds = 0
+        """The number of consecutive rounds with a transient failure."""
+
+    def delete_resources(
+        self, confirmed: Collection[Resource], seconds: float = TEARDOWN_STALL_SECONDS
+    ) -> None:
+        """Delete the resources, and wait until they are gone or for `seconds` without progress.
+
+        Raise RealAwsError if some remain, or CredentialsError.
+        """
+        timeout = StallTimeout(seconds)
+        remaining = list(confirmed)
+        while remaining:
+            failed = False
+            try:
+                remaining = self._find_remaining(confirmed)
+                deletable = [resource for resource in remaining if resource.key not in self._undeletable]
+                if not deletable or timeout.expired(
+                    frozenset((resource.key, resource.status) for resource in remaining)
+                ):
+                    break
+                for region in {resource.region: None for resource in deletable}:
+                    failed |= self._delete_next_kind(
+                        [resource for resource in deletable if resource.region == region]
+                    )
+            except (BotoCoreError, ClientError) as error:
+                if not is_transient_error(error) or timeout.expired():
+                    raise self._aborted_error(remaining, error) from error
+                self._print_once(f"{to_real_aws_error(error)} Retrying automatically.")
+                failed = True
+            self._failed_rounds = self._failed_rounds + 1 if failed else 0
+            time.sleep(self._poll_seconds * min(2**self._failed_rounds, MAX_BACKOFF_FACTOR))
+        if remaining:
+            raise RealAwsError(self._format_failure(remaining))
+
+    def _find_remaining(self, confirmed: Collection[Resource]) -> list[Resource]:
+        """Return the confirmed resources that still exist, and those that have since joined their clusters.
+
+        Owners are compared too, because a colleague may have created a resource with the same name in the meantime.
+        """
+        kinds = {resource.kind for resource in confirmed} | {ENDPOINT, INSTANCE, CLUSTER}
+        owners = {resource.key: resource.owner for resource in confirmed}
+        cluster_owners = {
+            (resource.region, resource.name): resource.owner
+            for resource in confirmed
+            if resource.kind is CLUSTER
+        }
+        remaining = []
+        self._shared_clusters.clear()
+        for region in {resource.region: None for resource in confirmed}:
+            for resource in self._scan_region(
+                region, [kind for kind in RESOURCE_KINDS if kind in kinds]
+            ).resources:
+                if resource.owner in (
+                    owners.get(resource.key),
+                    cluster_owners.get((region, resource.cluster)),
+                ):
+                    remaining.append(resource)
+                elif resource.kind is not CLUSTER:
+                    self._shared_clusters.add((region, resource.cluster))
+        return remaining
+
+    def _scan_region(self, region: str, kinds: list[ResourceKind]) -> RegionScan:
+        return find_resources(self._clients[region], region, None, self._on_lab, kinds)
+
+    def _delete_next_kind(self, remaining: list[Resource]) -> bool:
+        """Delete the resources of one Region that are next in order. Return whether a call failed transiently."""
+        rds = self._clients[remaining[0].region]
+        failed = self._remove_blockers(rds, remaining)
+        for resource in remaining:
+            if resource.deletion_order == remaining[0].deletion_order and resource.status != "deleting":
+                failed |= self._delete(rds, resource)
+        return failed
+
+    def _remove_blockers(self, rds: Any, remaining: Iterable[Resource]) -> bool:
+        """Turn off deletion protection, start stopped clusters, and detach members of global databases.
+
+        AWS refuses to delete them otherwise. Return whether a call failed transiently.
+        """
+        failed = False
+        for resource in remaining:
+            if resource.is_protected and resource.tags:
+                self._print_once(f"taking the deletion protection off {resource}")
+                apply_now = {} if resource.kind is GLOBAL_CLUSTER else {"ApplyImmediately": True}
+                modify_params = {
+                    resource.kind.id_field: resource.name,
+                    "DeletionProtection": False,
+                    **apply_now,
+                }
+                failed |= self._call_and_record(
+                    resource, getattr(rds, resource.kind.modify_operation), **modify_params
+                )
+            if resource.kind is CLUSTER and resource.status == "stopped":
+                self._print_once(f"starting {resource}, because AWS can't delete a stopped cluster")
+                failed |= self._call_and_record(
+                    resource, rds.start_db_cluster, DBClusterIdentifier=resource.name
+                )
+            if resource.global_database:
+                self._print_once(f"taking {resource} out of the global database {resource.global_database}")
+                detach_params = {
+                    "GlobalClusterIdentifier": resource.global_database,
+                    "DbClusterIdentifier": resource.arn,
+                }
+                failed |= self._call_and_record(resource, rds.remove_from_global_cluster, **detach_params)
+        return failed
+
+    def _delete(self, rds: Any, resource: Resource) -> bool:
+        self._print_once(f"deleting {resource} in {resource.region}")
+        options = dict(resource.kind.delete_params)
+        if resource.kind is INSTANCE and resource.cluster:
+            options = {}  # a cluster's instance has no snapshots or backups of its own
+        return self._call_and_record(
+            resource,
+            getattr(rds, resource.kind.delete_operation),
+            **{resource.kind.id_field: resource.name},
+            **options,
+        )
+
+    def _call_and_record(self, resource: Resource, action: Callable[..., Any], **params: Any) -> bool:
+        """Call `action`, and record AWS's error for the resource. Return whether the call failed transiently."""
+        try:
+            action(**params)
+        except (BotoCoreError, ClientError) as error:
+            code = error.response["Error"]["Code"] if isinstance(error, ClientError) else ""
+            if code.endswith(NOT_FOUND_SUFFIXES):
+                return False
+            converted = to_real_aws_error(error)
+            if isinstance(converted, CredentialsError):
+                raise
+            self._last_errors[resource.key] = str(converted)
+            is_blocked = code.endswith(INVALID_STATE_SUFFIXES) or "deletion protection" in str(error).lower()
+            if not (is_transient_error(error) or (is_blocked and not self._is_blocked_permanently(resource))):
+                self._undeletable[resource.key] = resource
+            return is_transient_error(error)
+        self._last_errors.pop(resource.key, None)
+        return False
+
+    def _is_blocked_permanently(self, resource: Resource) -> bool:
+        """Return whether a resource that won't be deleted depends on this one."""
+        undeletable = [other for other in self._undeletable.values() if other.region == resource.region]
+        if resource.kind is CLUSTER:
+            is_shared = (resource.region, resource.name) in self._shared_clusters
+            return is_shared or any(other.cluster == resource.name for other in undeletable)
+        return resource.kind in GROUP_KINDS and any(
+            other.kind in (INSTANCE, CLUSTER) for other in undeletable
+        )
+
+    def _print_once(self, message: str) -> None:
+        if message not in self._printed:
+            self._printed.add(message)
+            self._print(message)
+
+    def _aborted_error(
+        self, remaining: Collection[Resource], error: BotoCoreError | ClientError
+    ) -> RealAwsError:
+        converted = to_real_aws_error(error)
+        return type(converted)(f"{converted} {self._format_remaining(remaining)} Then run the same again.")
+
+    def _format_failure(self, remaining: Collection[Resource]) -> str:
+        reasons = list(
+            dict.fromkeys(
+                self._last_errors[resource.key] for resource in remaining if resource.key in self._last_errors
+            )
+        )
+        return " ".join(
+            [
+                self._format_remaining(remaining),
+                "Run the same again; if that doesn't help, delete it in the AWS console.",
+                *reasons[:3],
+            ]
+        )
+
+    def _format_remaining(self, remaining: Collection[Resource]) -> str:
+        names = ", ".join(
+            f"{resource} in {resource.region} ({resource.status or 'still there'})" for resource in remaining
+        )
+        return (
+            f"Not removed, and still billed at {format_total_cost(resource.cost for resource in remaining)}: "
+            f"{names}."
+        )

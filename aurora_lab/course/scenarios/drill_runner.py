@@ -1,0 +1,136 @@
+"""Runs a drill on a learner's cluster, against the program in a notebook cell."""
+
+from __future__ import annotations
+
+import os
+import random
+import re
+import sys
+import tempfile
+import time
+from collections.abc import Sequence
+from contextlib import ExitStack
+from io import StringIO
+from pathlib import Path
+from typing import Any
+
+from rich.console import Console
+
+from aurora_lab.course.output import print_line
+from aurora_lab.course.scenarios.random_cuts import RandomCuts, RelayedCluster, open_relay
+from aurora_lab.emulator.runtime import ownership
+from aurora_lab.emulator.runtime.timeouts import wait_or_raise
+from aurora_lab.testing.cluster import READY_SECONDS, ProgramCluster
+from aurora_lab.testing.drill import report
+from aurora_lab.testing.drill.findings import Limits
+from aurora_lab.testing.drill.incidents import INCIDENTS
+from aurora_lab.testing.drill.program import Program
+from aurora_lab.testing.drill.run import Drill, DrillError
+from aurora_lab.testing.names import found_by_name
+from aurora_lab.testing.own_region import info_of
+from aurora_lab.testing.settings import environment
+
+ALLOWED_INCIDENTS = {item.name: item for item in INCIDENTS if not item.stays}
+"""The incidents that don't change a cluster permanently, by name."""
+FIRST_WRITE_SECONDS, MAX_DOWNTIME_SECONDS = 20.0, 8.0
+"""How long a program may take to write for the first time, and to write again after an incident.
+
+They allow for a connection pool, which doubles its backoff after each refused connection.
+"""
+GRADING_TIMEOUT_FACTOR = 3.0
+"""Stretches the time limits during grading, when no user is waiting and the machine may be busy."""
+REPORT_WIDTH = 92
+"""The number of columns that JupyterLab shows beside its file list."""
+CLI_ONLY_ADVICE = re.compile(r" If something starts it again in production.*--restart\.")
+"""Matches advice about command-line options, which a notebook doesn't have."""
+
+
+class NotebookCluster(ProgramCluster):
+    """A learner's cluster, usable also from a notebook that is being graded.
+
+    Such a notebook can't administer the region or reach all of its addresses. It uses the learner's login and the
+    region's first address instead.
+    """
+
+    def addresses(self) -> dict[str, str]:
+        """Return the address of each endpoint, by host name."""
+        info, addresses = info_of(self.home), super().addresses()
+        return addresses if info.token else dict.fromkeys(addresses, info.address)
+
+    @property
+    def superuser(self) -> bool:
+        """Whether administrative statements run as a superuser."""
+        return bool(info_of(self.home).token)
+
+    def administrate(self, instance: str, sql: str, *values: Any) -> list[list[Any]]:
+        """Run a statement on one instance, and return its rows."""
+        if info_of(self.home).token:
+            return super().administrate(instance, sql, *values)
+        description = self.rds.describe_db_instances(DBInstanceIdentifier=instance)["DBInstances"][0]
+        with self.connect(description["Endpoint"]["Address"]) as session:
+            cursor = session.execute(sql.encode(), values or None)
+            return [list(row) for row in cursor] if cursor.description else []
+
+    def wait(self, seconds: float = READY_SECONDS) -> None:
+        """Wait until there is a writer, but not for the old one to come back. Raise TimeoutError."""
+        wait_or_raise(self._has_writer, f"{self.name} has a writer", seconds)
+
+    def _has_writer(self) -> bool:
+        status = self.status()
+        return status["status"] == "available" and any(
+            (item["role"], item["status"], item["server"]) == ("writer", "available", "running")
+            for item in status["instances"]
+        )
+
+
+def run_cell_drill(
+    program: str, cluster: ProgramCluster, incidents: Sequence[str], seeds: Sequence[int] = ()
+) -> RandomCuts | None:
+    """Run the drill, printing each step and then the report. The written rows are kept for the checks.
+
+    After the incidents, cut a connection once for each of `seeds`. Return the results of these cuts, or None if the
+    program didn't get that far.
+    """
+    if not cluster.is_well():
+        print_line(f"Waiting until all of {cluster.name} is back.")
+        wait_or_raise(cluster.is_well, f"all of {cluster.name} is back", READY_SECONDS)
+    factor = 1.0 if info_of(cluster.home).token else GRADING_TIMEOUT_FACTOR
+    started_at = time.monotonic()
+    with ExitStack() as stack:
+        relay = stack.enter_context(open_relay(cluster)) if seeds else None
+        program_view = RelayedCluster(cluster, relay) if relay else cluster
+        variables = environment(program_view, os.environ)
+        resolver = stack.enter_context(found_by_name(program_view.addresses(), variables))
+        file = Path(
+            stack.enter_context(tempfile.TemporaryDirectory(prefix=ownership.temp_prefix("drill"))),
+            "program.py",
+        )
+        # The blank line stands in for the `%%drill` line, so that errors have the cell's line numbers.
+        file.write_text(f"\n{program}", encoding="utf-8")
+        process = Program([sys.executable, str(file)], variables, resolver, None)
+        drill = Drill(
+            cluster,
+            process,
+            Limits(MAX_DOWNTIME_SECONDS * factor),
+            random.SystemRandom().randrange(1 << 16),
+            lambda step: print_line(f"{time.monotonic() - started_at:4.1f} s  {step}"),
+            first_write=FIRST_WRITE_SECONDS * factor,
+            notes="_".join(["notes", *incidents]).replace("-", "_"),
+        )
+        cuts = RandomCuts(relay, process, seeds, MAX_DOWNTIME_SECONDS * factor) if relay else None
+        planned_incidents = [ALLOWED_INCIDENTS[name] for name in incidents] + (
+            [cuts.incident] if cuts else []
+        )
+        try:
+            outcomes = drill.run(planned_incidents, in_turn=True)
+        except DrillError as error:
+            print_line(str(error))
+            return None
+    text = StringIO()
+    report.show(
+        outcomes,
+        Console(file=text, width=REPORT_WIDTH, soft_wrap=True, highlight=False, force_jupyter=False),
+        examples=False,  # writing them is the exercise
+    )
+    print_line("\n" + CLI_ONLY_ADVICE.sub("", text.getvalue().rstrip()))
+    return cuts if cuts and cuts.passed_by_seed else None

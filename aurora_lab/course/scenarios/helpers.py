@@ -1,0 +1,302 @@
+"""Helper methods of `lab`, such as `lab.ask` and `lab.take_orders`, which keep routine code out of the lessons.
+
+Each is code that you could write yourself; in a notebook, `lab.ask??` shows it. Every wait prints its reason and has
+a timeout.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing, contextmanager
+from threading import Event, Thread
+from typing import TYPE_CHECKING, Any
+
+from aurora_lab.course.cards import Card, DisplayedCard, Status
+from aurora_lab.course.output import print_line
+from aurora_lab.course.scenarios.lesson_11 import Sale, Sell, run_conflict_trials
+from aurora_lab.course.scenarios.load_plot import show_database_load
+from aurora_lab.course.scenarios.replays import replay_trial
+from aurora_lab.course.waiting import query_with_retry, wait_while
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.client.client import RegionError
+from aurora_lab.emulator.controlplane.home import Home, default_home
+from aurora_lab.emulator.runtime.timeouts import StallTimeout
+
+if TYPE_CHECKING:
+    from psycopg import Connection
+
+
+ZONES = ("us-west-2a", "us-west-2b", "us-west-2c")
+HINT_AFTER_SECONDS = 20.0
+"""How long an instance may be `creating` before the wait suggests a cause."""
+QUERY_RETRY_SECONDS = 30.0
+CHANGE_SECONDS = 50.0
+"""Stall timeout for an instance to become available. A cell should report a problem within a minute."""
+CREATE_SECONDS = 180.0
+"""Stall timeout for a new instance, whose status shows no progress while it is created."""
+ORDER_RETRY_SECONDS = 15.0
+"""How long `take_orders` retries one order."""
+NODE_PAUSE_SECONDS, NODE_RUN_SECONDS = 0.5, 0.05
+"""How long a slow storage node is paused, and how long it runs between pauses."""
+CONNECT_SECONDS, STATEMENT_HEAD_START_SECONDS = 10.0, 0.25
+"""The longest that `BackgroundStatement` blocks its caller: for the connection, and then for the statement."""
+NODE_SYNC_SQL = (
+    "select count(*) filter (where state <> 'in-sync'), min(scl)::text from aurora_lab_storage_nodes()"
+)
+
+
+class BackgroundStatement(Thread):
+    """A statement that runs in a background thread. `look()` prints whether it has been confirmed."""
+
+    def __init__(self, host: str, statement: str, values: tuple[Any, ...]) -> None:
+        super().__init__(daemon=True)
+        self._request = (host, statement, values)
+        self.state = "still waiting"
+        self._connected = Event()
+        self.start()
+        # The caller relies on the statement having reached the server: it may read while the commit waits.
+        self._connected.wait(CONNECT_SECONDS)
+        self.join(STATEMENT_HEAD_START_SECONDS)
+
+    def __repr__(self) -> str:
+        _, statement, values = self._request
+        first_line = statement.strip().partition("\n")[0]
+        for value in values:
+            first_line = first_line.replace("%s", str(value), 1)
+        return f"{first_line}: {self.state}"
+
+    def run(self) -> None:
+        import psycopg  # noqa: PLC0415
+
+        host, statement, values = self._request
+        try:
+            with psycopg.connect(host=host, autocommit=True) as session:
+                self._connected.set()
+                started_at = time.monotonic()
+                session.execute(statement.encode(), values)
+            self.state = f"confirmed after {time.monotonic() - started_at:.3f} s"
+        except psycopg.Error as error:
+            self.state = f"failed: {error}"
+        finally:
+            self._connected.set()
+
+    def look(self, seconds: float = 2.0) -> None:
+        """Wait up to `seconds` for the statement to finish, and print its state."""
+        self.join(seconds)
+        print_line(repr(self))
+
+
+class LabHelpers:
+    """A mixin of `lab` with shortcuts for queries, instances, workloads and storage faults."""
+
+    _inject_fault: Callable[..., Any]
+    """Like `lab.fault`, but doesn't display its card."""
+    dns_ttl: Callable[..., float]
+
+    def ask(self, host: str, query: str, *values: Any) -> list[tuple[Any, ...]]:
+        """Run a query on a host as `$PGUSER`, and return its rows. Retry for 30 seconds while the host is
+        unreachable.
+        """
+        return query_with_retry(lambda: {"host": host}, query, values, QUERY_RETRY_SECONDS) or []
+
+    def replay(self, seed: int) -> None:
+        """Repeat the trial with this seed, and print what happened to its connections, step by step."""
+        replay_trial(seed)
+
+    def rehearse(self, sell: Sell, sale: Sale, connect: Callable[..., Any]) -> dict[str, Any]:
+        """Sell to 20 customers while a rival buys their seats first. The result for the same `sell` is cached."""
+        return run_conflict_trials(sell, sale, connect)
+
+    def wait_for(self, *instances: str) -> None:
+        """Wait until DB instances are available. Print the reason for waiting, and give up within a minute."""
+        rds = _rds_client()
+        for name in instances:
+            wait_until_available(rds, name)
+
+    def remove(self, *instances: str) -> None:
+        """Delete DB instances without a final snapshot, and wait until they and their DNS records are gone."""
+        rds = _rds_client()
+        for name in instances:
+            self.wait_for(name)
+            rds.delete_db_instance(DBInstanceIdentifier=name, SkipFinalSnapshot=True)
+            rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier=name)
+        time.sleep(self.dns_ttl())
+
+    def take_orders(
+        self,
+        host: str,
+        first: int,
+        last: int,
+        half_way: Any = None,
+        *,
+        fault: str = "",
+        patience: float = ORDER_RETRY_SECONDS,
+    ) -> float | None:
+        """Insert orders into the table `orders` one at a time, like a cash register. Return the longest wait in
+        seconds.
+
+        If the connection breaks, reconnect and resend the same order until it is confirmed. Halfway through, call
+        `half_way`, or inject a `fault` such as "instance shop-1".
+        """
+        import psycopg  # noqa: PLC0415
+
+        if half_way and not callable(half_way):
+            print_line("half_way must be a function, not its result: write partial(f, x).")
+            return None
+        if fault and (problem := _find_fault_error(fault)):
+            print_line(f"No order was taken. {problem}")
+            return None
+        incident = half_way or ((lambda: self._inject_fault(*fault.split())) if fault else None)
+        longest, waiting_since, timeout = 0.0, time.monotonic(), StallTimeout(patience)
+        with ExitStack() as stack:
+            session: Connection[Any] | None = None
+            incident_thread: Thread | None = None
+            for number in range(first, last + 1):
+                if incident and number == (first + last) // 2:
+                    incident_thread = Thread(target=_run_and_print, args=[incident])
+                    incident_thread.start()
+                elif incident_thread and number == (first + 3 * last) // 4:
+                    # The last orders must follow the incident, however long it takes. This doesn't count as a wait.
+                    incident_thread.join()
+                    waiting_since = time.monotonic()
+                while True:
+                    try:
+                        session = session or stack.enter_context(
+                            closing(psycopg.connect(host=host, autocommit=True))
+                        )
+                        session.execute("insert into orders values (%s) on conflict do nothing", [number])
+                        break
+                    except psycopg.Error as error:
+                        session = None
+                        if timeout.expired(str(error)):
+                            waited = time.monotonic() - waiting_since
+                            print_line(f"Nobody took order {number} for {waited:.1f} s. {error}")
+                            return None
+                        time.sleep(0.1)
+                longest, waiting_since = max(longest, time.monotonic() - waiting_since), time.monotonic()
+                timeout = StallTimeout(patience)
+                # An incident may take seconds to have an effect, so send orders more slowly meanwhile.
+                time.sleep(0.1 if incident_thread and incident_thread.is_alive() else 0.01)
+        shop = host.partition(".")[0]
+        print_line(f"{shop}: orders {first} to {last} are confirmed. The longest wait was {longest:.1f} s.")
+        return round(longest, 1)
+
+    def later(self, host: str, statement: str, *values: Any) -> BackgroundStatement:
+        """Run a statement in the background, so that the notebook isn't blocked. `look()` prints its state."""
+        return BackgroundStatement(host, statement, values)
+
+    def load(self, instance: str = "", minutes: float = 2.0) -> None:
+        """Plot an instance's database load by wait event, and print the statements that caused it.
+
+        Performance Insights must be enabled for the instance.
+        """
+        show_database_load(instance, minutes)
+
+    def mend(self, host: str = "") -> None:
+        """Restore all AZs and storage nodes. Given a cluster endpoint, wait until its six nodes are in sync."""
+        for zone in ZONES:
+            self._inject_fault("az", zone, "undo")
+        if not host:
+            return
+        min_scl = ""
+
+        def pending_reason() -> str:
+            nonlocal min_scl
+            ((lagging, min_scl),) = self.ask(host, NODE_SYNC_SQL)
+            return f"{lagging} of the six storage nodes are still catching up." if lagging else ""
+
+        wait_while(pending_reason, CHANGE_SECONDS, lambda: min_scl, "Call `lab.mend` again.")
+        print_line("All six storage nodes are in sync.")
+
+    @contextmanager
+    def slow(self, node: str, cluster: str) -> Iterator[None]:
+        """Make a storage node slow while the block runs, by pausing it repeatedly for half a second."""
+        done = Event()
+
+        def pause_repeatedly() -> None:
+            while not done.wait(NODE_PAUSE_SECONDS):
+                self._inject_fault("storage-node", node, "undo", cluster)
+                time.sleep(NODE_RUN_SECONDS)
+                self._inject_fault("storage-node", node, "pause", cluster)
+
+        # Pause before starting the thread: on a busy machine, the block might otherwise finish first.
+        if (card := self._inject_fault("storage-node", node, "pause", cluster)).status is Status.FAIL:
+            print_line(str(card))
+        thread = Thread(target=pause_repeatedly)
+        thread.start()
+        try:
+            yield
+        finally:
+            done.set()
+            thread.join()
+            self._inject_fault("storage-node", node, "undo", cluster)
+
+
+def wait_until_available(rds: Any, name: str) -> None:
+    """Wait until a DB instance is available, printing the reason. Raise StillWaitingError on a timeout."""
+    started_at, is_new = time.monotonic(), _describe_instance(rds, name)["DBInstanceStatus"] == "creating"
+
+    def pending_reason() -> str:
+        instance = _describe_instance(rds, name)
+        status, instance_zone = instance["DBInstanceStatus"], instance.get("AvailabilityZone")
+        if status == "available":
+            return ""
+        message = f"{name} is still {status}."
+        if status == "creating" and time.monotonic() < started_at + HINT_AFTER_SECONDS:
+            return message
+        if not (failed_zones := _failed_zones(rds.meta.region_name)):
+            return message
+        zone = instance_zone if instance_zone in failed_zones else failed_zones[0]
+        return (
+            f'{message} Is it waiting for {zone}, which is out? `lab.fault("az", "{zone}", "undo")` brings that '
+            "back."
+        )
+
+    advice = "To wait longer, call `lab.wait_for` with its name."
+    wait_while(pending_reason, CREATE_SECONDS if is_new else CHANGE_SECONDS, then=advice)
+
+
+def _failed_zones(region: str) -> list[str]:
+    home = Home(default_home())
+    home.region = region
+    try:
+        return list(client.call_lab_api(home, "outages")["zones"])
+    except RegionError:  # The region may run an earlier release.
+        return []
+
+
+def _run_and_print(incident: Callable[[], object]) -> None:
+    """Call `incident`, and print its card or its AWS error. This runs in a background thread."""
+    from botocore.exceptions import ClientError  # noqa: PLC0415
+
+    try:
+        result = incident()
+    except ClientError as error:
+        result = error
+    if isinstance(result, Card | ClientError) and not isinstance(result, DisplayedCard):
+        print_line(str(result))
+
+
+def _find_fault_error(fault: str) -> str:
+    """Return why a fault's text is invalid, or "". Call it before the first order, since orders can't be repeated."""
+    kind, _, name = fault.partition(" ")
+    if not name:
+        return f'A fault says what kind of thing breaks, and which: "instance shop-1", not "{fault}".'
+    instances = [
+        item["DBInstanceIdentifier"] for item in _rds_client().describe_db_instances()["DBInstances"]
+    ]
+    if kind == "instance" and name.split()[0] not in instances:
+        return f"There is no instance {name}. There are: {', '.join(instances)}."
+    return ""
+
+
+def _rds_client() -> Any:
+    import boto3  # type: ignore[import-untyped]  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
+
+    return boto3.client("rds")
+
+
+def _describe_instance(rds: Any, name: str) -> dict[str, Any]:
+    instance: dict[str, Any] = rds.describe_db_instances(DBInstanceIdentifier=name)["DBInstances"][0]
+    return instance

@@ -1,0 +1,62 @@
+"""`lab.mysql()`: installs MySQL, so that the region can run Aurora MySQL."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from threading import Timer
+
+from aurora_lab.course.output import print_line
+from aurora_lab.course.short_errors import shorten_tracebacks
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.client.client import RegionError, RegionUnhealthyError
+from aurora_lab.emulator.client.launchers import write_mysql_launchers
+from aurora_lab.emulator.controlplane.home import Home
+
+DOWNLOAD_NOTICE_SECONDS = 3.0
+"""A request that takes longer is downloading MySQL. Finding it installed, or having no network, is faster."""
+DOWNLOAD_TIMEOUT_SECONDS = 600.0
+DOWNLOADING_MESSAGE = "Downloading MySQL, about 60 MB. This happens only once."
+MYSQL_OPTIONAL_MESSAGE = (
+    "There's no MySQL server for this, so just read on: the cells with `if mysql:` will do nothing, and no exercise "
+    "needs them."
+)
+"""For lesson 13 of earlier releases, in which MySQL is optional."""
+MYSQL_REQUIRED_MESSAGE = "Every exercise of this lesson needs it, and no other lesson does."
+
+
+class MySqlHelpers:
+    """A mixin of `lab` that provides `lab.mysql()`."""
+
+    _home: Home
+
+    def mysql(self, *, needed: bool = False) -> bool:
+        """Download MySQL for the region if necessary, print the result, and return whether MySQL is available.
+
+        With `needed`, a failure prints its cause.
+        """
+        import pymysql  # noqa: PLC0415 - only MySQL users pay for the import
+
+        shorten_tracebacks(pymysql.Error)
+        info = self._home.info()
+        if info is not None and not info.token:
+            # A submission is being graded. The grader has downloaded MySQL exactly if the lesson needs it.
+            return needed
+        notice = Timer(DOWNLOAD_NOTICE_SECONDS, print_line, [DOWNLOADING_MESSAGE])
+        notice.start()
+        try:
+            version = client.call_lab_api(self._home, "mysql", {}, seconds=DOWNLOAD_TIMEOUT_SECONDS)[
+                "version"
+            ]
+        except RegionUnhealthyError as error:
+            print_line(f"{error} {MYSQL_REQUIRED_MESSAGE}" if needed else MYSQL_OPTIONAL_MESSAGE)
+            return False
+        except RegionError as error:
+            print_line(str(error))
+            return False
+        finally:
+            notice.cancel()
+        with suppress(PermissionError):  # the home may belong to another user
+            self._home.programs_folder.mkdir(exist_ok=True)
+            write_mysql_launchers(self._home.programs_folder)
+        print_line(f"MySQL {version} is here.")
+        return True

@@ -1,0 +1,132 @@
+"""The last incident of a learner's drill: cuts the program's connections at 20 random times in a row."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import closing, contextmanager
+
+from aurora_lab.course.output import overwrite_line, print_line
+from aurora_lab.emulator.runtime.timeouts import StallTimeout
+from aurora_lab.testing.cluster import ProgramCluster
+from aurora_lab.testing.cut_relay import ANSWERED, LOCAL, UNTOLD, CutRelay, cuts
+from aurora_lab.testing.drill import evidence, triggers
+from aurora_lab.testing.drill.incidents import Incident, Scene
+from aurora_lab.testing.drill.program import Program
+from aurora_lab.testing.own_region import info_of
+
+CUT_WINDOW_STATEMENTS = 3
+"""A cut happens within this many statements, which a program may need for one transaction."""
+RECOVERED_STATEMENTS = 2
+"""A program has recovered once this many consecutive statements were answered."""
+MAX_CUTS_SECONDS = 15.0
+"""No cut starts after this time, which matters for programs with long backoffs."""
+POLL_SECONDS = 0.005
+LATEST_TRANSACTION_SQL = "SELECT transaction::text FROM aurora_lab_drill.notes ORDER BY at DESC LIMIT 1"
+LATEST_WRITE_TIME_SQL = "SELECT coalesce(max(at), now())::text FROM aurora_lab_drill.notes"
+MISSING_ROW_SQL = """SELECT place, stored + 1 FROM (
+    SELECT place, stored, lead(stored) OVER (PARTITION BY place ORDER BY stored) AS following FROM (
+        SELECT DISTINCT place, (after ->> 'number')::bigint AS stored FROM aurora_lab_drill.writes
+        WHERE at >= %s::timestamptz AND after ->> 'number' ~ '^[0-9]{1,18}$') AS numbers) AS pairs
+WHERE following > stored + 1 ORDER BY 2 LIMIT 1"""
+"""Finds the first gap in the `number` column of a table."""
+REORDER_GRACE_SECONDS = 0.5
+"""How long to wait for a missing number, because a concurrent program may store numbers out of order."""
+
+
+class RelayedCluster(ProgramCluster):
+    """A program's view of a cluster, in which every endpoint resolves to the relay."""
+
+    def __init__(self, cluster: ProgramCluster, relay: CutRelay) -> None:
+        super().__init__(cluster.home, cluster.name, cluster.login)
+        self._relay, self._endpoints = relay, cluster.addresses()
+
+    @property
+    def port(self) -> int:
+        return self._relay.port
+
+    def addresses(self) -> dict[str, str]:
+        """Map every endpoint to the relay's address. The region also recognizes an endpoint by its host name."""
+        return dict.fromkeys(self._endpoints, LOCAL)
+
+
+@contextmanager
+def open_relay(cluster: ProgramCluster) -> Iterator[CutRelay]:
+    """Yield a relay to the cluster's region, calibrated with the length of a handshake there."""
+    info = info_of(cluster.home)
+    with closing(CutRelay((info.address, info.port))) as relay:
+        cluster.connect(hostaddr=LOCAL, port=relay.port).close()
+        relay.opening = relay.answered
+        yield relay
+
+
+class RandomCuts:
+    """Cuts a program's connections once for each seed, until the program fails to recover."""
+
+    def __init__(
+        self, relay: CutRelay, program: Program, seeds: Sequence[int], recovery_seconds: float
+    ) -> None:
+        self._relay, self._program, self._seeds, self._recovery_seconds = (
+            relay,
+            program,
+            seeds,
+            recovery_seconds,
+        )
+        self.passed_by_seed: dict[int, bool] = {}
+        """For each seed that was tried, whether the program recovered without a missing or duplicate row."""
+        self.steps: tuple[str, ...] = ()
+        """The relay's record of the connections for the last seed."""
+
+    @property
+    def incident(self) -> Incident:
+        count = len(self._seeds)
+        description = f"connections broke at {count} random moments" if count > 1 else "connections broke"
+        return Incident("random cuts", description, self._inject_cuts)
+
+    def _inject_cuts(self, scene: Scene) -> Iterator[None]:
+        cluster, writer = scene.cluster, scene.cluster.roles()[0]
+        # This query runs while the program waits for the response that the relay is about to drop.
+        self._relay.before_loss = lambda: scene.untold.update(
+            str(row[0]) for row in triggers.ask(cluster, writer, LATEST_TRANSACTION_SQL)
+        )
+        ((since,),) = triggers.ask(cluster, writer, LATEST_WRITE_TIME_SQL)
+        timeout = StallTimeout(MAX_CUTS_SECONDS)
+        for seed in self._seeds:
+            self._relay.arm(cuts(seed, CUT_WINDOW_STATEMENTS))
+            recovered = self._wait_for_recovery()
+            self.steps = tuple(self._relay.told)
+            duplicates = UNTOLD in self.steps and evidence.doubles(
+                scene.recorder, scene.untold, scene.began - 1
+            )
+            self.passed_by_seed[seed] = (
+                recovered and not duplicates and not self._record_missing_row(scene, writer, since)
+            )
+            passed = sum(self.passed_by_seed.values())
+            overwrite_line(f"       {passed} of {len(self.passed_by_seed)} held.")
+            if not self.passed_by_seed[seed] or timeout.expired():
+                break
+        print_line("")
+        yield
+
+    def _record_missing_row(self, scene: Scene, writer: str, since: str) -> bool:
+        """Return whether the program has skipped a row. If so, record it as lost, since the program moved on."""
+        missing = triggers.ask(scene.cluster, writer, MISSING_ROW_SQL, since)
+        if missing:
+            time.sleep(REORDER_GRACE_SECONDS)
+        if not missing or triggers.ask(scene.cluster, writer, MISSING_ROW_SQL, since) != missing:
+            return False
+        ((table, number),) = missing
+        scene.lost.append(f"{table} {number}")
+        return True
+
+    def _wait_for_recovery(self) -> bool:
+        """Wait until the program's statements are answered again. Return False on a timeout or if it exits."""
+        timeout = StallTimeout(self._recovery_seconds)
+        while self._program.exit_code is None and not timeout.expired():
+            if (
+                self._relay.done
+                and self._relay.told[-RECOVERED_STATEMENTS:] == [ANSWERED] * RECOVERED_STATEMENTS
+            ):
+                return True
+            time.sleep(POLL_SECONDS)
+        return False

@@ -1,0 +1,107 @@
+"""Computes the bill for a cluster of the running region, from the usage that the region has metered."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import datetime
+from fractions import Fraction
+from html import escape
+from typing import TYPE_CHECKING, Any
+
+from aurora_lab.course.views.bill_picture import bill_image
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.client.metering import (
+    CloudWatchMetrics,
+    MeteredUsage,
+    MetricSource,
+    measure_cluster_usage,
+)
+from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET, Home
+from aurora_lab.models.billing import Bill, bill
+from aurora_lab.models.break_even import BreakEven, compute_break_even
+from aurora_lab.models.money import format_money
+from aurora_lab.models.price_book import PriceBook
+
+if TYPE_CHECKING:
+    from aurora_lab.emulator.controlplane.home import RegionInfo
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterBill:
+    """A cluster's usage and its price."""
+
+    metered: MeteredUsage
+    bill: Bill
+    break_even: BreakEven
+
+    def __repr__(self) -> str:
+        fine = self.bill.total < 1
+        lines = [
+            f"{self.bill.title}, {float(self.bill.hours):.4g} lab hours: {format_money(self.bill.total, fine)}"
+        ]
+        lines += [
+            f"  {format_money(line.cost, fine)}  {line.what}: {float(line.quantity):.4g} {line.price.unit}"
+            f" at ${line.price.price:f} [{line.price.fact}]"
+            for line in self.bill.lines
+        ]
+        lines += [f"  not measured: {missing}" for missing in self.bill.not_measured]
+        return "\n".join([*lines, *(f"  {assumption}" for assumption in self.metered.assumptions)])
+
+    def _repr_mimebundle_(self, **_: object) -> dict[str, str]:
+        chart = bill_image([self.bill], self.break_even)
+        # JupyterLab would take text between two dollar signs for a formula.
+        lines = f'<pre class="mathjax_ignore">{escape(repr(self))}</pre>'
+        return {"text/plain": repr(self), "text/html": chart + lines}
+
+
+def compute_cluster_bill(
+    home: Home,
+    cluster: str,
+    book: PriceBook,
+    *,
+    metrics: MetricSource | None = None,
+    since: datetime | None = None,
+    last_hours: Fraction | None = None,
+) -> ClusterBill:
+    """Price a cluster's usage at `book`'s prices, even if the cluster was deleted.
+
+    `since` is a time on the real clock, and `last_hours` is in lab hours. `metrics` defaults to the region's
+    CloudWatch. Raises RegionError, UnknownClusterError, PriceBookError.
+    """
+    ledger = client.call_lab_api(home, "ledger")
+    if metrics is None:
+        info = home.info()
+        assert info is not None, "it has just answered"
+        metrics = CloudWatchMetrics(_create_cloudwatch_client(info))
+    metered = measure_cluster_usage(
+        ledger,
+        metrics,
+        cluster,
+        since=since,
+        last_hours=last_hours,
+        bytes_now=_current_volume_bytes(home, cluster),
+    )
+    arguments = (book, metered.usage, metered.start, metered.end)
+    return ClusterBill(metered, bill(*arguments), compute_break_even(*arguments))
+
+
+def _current_volume_bytes(home: Home, cluster: str) -> int | None:
+    for item in client.call_lab_api(home, "live")["clusters"]:
+        if item["id"] == cluster.lower() and (volume := item.get("volume")):
+            # 0 means that it hasn't been counted yet.
+            return int(volume["bytes_used"]) or None
+    return None
+
+
+def _create_cloudwatch_client(info: RegionInfo) -> Any:
+    import botocore.session  # noqa: PLC0415 - slow to import
+    from botocore.config import Config  # noqa: PLC0415
+
+    return botocore.session.Session().create_client(
+        "cloudwatch",
+        region_name=info.region,
+        endpoint_url=info.url,
+        aws_access_key_id=DUMMY_KEY,
+        aws_secret_access_key=DUMMY_SECRET,
+        config=Config(proxies={}),
+    )

@@ -1,0 +1,51 @@
+"""Renders one response of `GET /_lab/live` as a map, both as a picture and as text. It does no I/O."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from html import escape
+
+from aurora_lab.course.views import text_map
+from aurora_lab.course.views.drawing import html_image
+from aurora_lab.course.views.svg_map import WIDTH, render_svg_map
+from aurora_lab.course.views.text_map import LiveState
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterMap:
+    """A rendered map. Jupyter shows the picture, and a terminal shows the text."""
+
+    svg: str
+    text: str
+    recent_activity: tuple[tuple[str, str], ...] = ()
+    """(heading, text) sections that a notebook collapses below the picture."""
+
+    def __repr__(self) -> str:
+        return self.text
+
+    def mime_bundle(self) -> dict[str, str]:
+        """Return the text and HTML forms by MIME type, as a notebook stores them."""
+        html = html_image(self.svg, WIDTH, f"cluster map: {self.text}")
+        for title, lines in self.recent_activity:
+            html += f"<details><summary>{title}</summary><pre>{escape(lines)}</pre></details>"
+        return {"text/plain": self.text, "text/html": html}
+
+    def _repr_mimebundle_(self, **_: object) -> dict[str, str]:
+        return self.mime_bundle()
+
+
+def select_resources(state: LiveState, cluster: str | None) -> tuple[list[LiveState], list[LiveState]]:
+    """Return the clusters and RDS instances on the map of `cluster`, or of everything if it is None."""
+    clusters = [item for item in state["clusters"] if cluster in (None, item["id"])]
+    return clusters, list(state.get("databases") or ()) if cluster is None else []
+
+
+def render_map(state: LiveState, cluster: str | None = None) -> ClusterMap:
+    """Render the map of one cluster, or of all."""
+    clusters, rds_instances = select_resources(state, cluster)
+    empty_message = text_map.format_empty_map(cluster)
+    return ClusterMap(
+        render_svg_map(state, clusters, rds_instances, empty_message),
+        text_map.render_text_map(state, clusters, rds_instances, empty_message),
+        tuple((title, "\n".join(lines)) for title, lines in text_map.recent_activity(state)),
+    )

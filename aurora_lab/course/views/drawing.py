@@ -1,0 +1,68 @@
+"""Drawing primitives for maps, bills and plots: theme colors, SVG text and HTML images."""
+
+from __future__ import annotations
+
+import base64
+from html import escape
+
+TEXT_COLOR, DIM_TEXT_COLOR = "var(--al-ink)", "var(--al-dim)"
+BACKGROUND_COLOR, PANEL_COLOR = "var(--al-ground)", "var(--al-panel)"
+THEME_CSS = (
+    "--al-ink:var(--jp-ui-font-color1,var(--vscode-editor-foreground,#1f2430));"
+    "--al-dim:var(--jp-ui-font-color2,var(--vscode-descriptionForeground,#5b6370));"
+    "--al-ground:var(--jp-layout-color1,var(--vscode-editor-background,#ffffff));"
+    "--al-panel:var(--jp-layout-color2,var(--vscode-editorWidget-background,#eef0f3))"
+)
+"""JupyterLab's and VS Code's colors. Elsewhere, and in a static image, they fall back to a light theme."""
+
+
+IS_DARK_CSS = "min(1,var(--jp-shadow-base-lightness,0))"
+"""1 in JupyterLab's dark theme, otherwise 0. It uses the only numeric variable that differs between themes."""
+IMAGE_STYLE = f"max-width:100%;filter:invert({IS_DARK_CSS}) hue-rotate(calc(180deg*{IS_DARK_CSS}))"
+"""An image can't follow the page's theme, so a dark theme inverts its lightness and keeps its hues."""
+
+
+def svg_text(
+    x: float,
+    y: float,
+    content: str,
+    size: int,
+    color: str,
+    *,
+    bold: bool = False,
+    max_width: float = 0,
+    anchor: str = "",
+) -> str:
+    """Return a <text> element. If `max_width` is given, the content is truncated to fit."""
+    weight = " font-weight='bold'" if bold else ""
+    anchor_attribute = f" text-anchor='{anchor}'" if anchor else ""
+    truncated = _truncate_middle(content, chars_that_fit(max_width, size, bold)) if max_width else content
+    position = f"x='{round(x, 1):g}' y='{round(y, 1):g}'"
+    return f"<text {position} font-size='{size}'{weight} fill='{color}'{anchor_attribute}>{escape(truncated)}</text>"
+
+
+def chars_that_fit(max_width: float, size: int, bold: bool = False) -> float:
+    """Estimate how many characters fit into a width. The exact number depends on the font."""
+    return max_width / (size * (0.63 if bold else 0.55))
+
+
+def _truncate_middle(content: str, max_chars: float) -> str:
+    """Shorten text in the middle, because related names often differ only at the end."""
+    if len(content) <= max_chars:
+        return content
+    length = max(2, int(max_chars) - 1)
+    head_length = length // 2
+    return f"{content[:head_length]}…{content[len(content) - (length - head_length) :]}"
+
+
+def html_image(content: str | bytes, width: int, alt_text: str, subtype: str = "svg+xml") -> str:
+    """Return an <img> element, at most `width` pixels wide, with the content embedded.
+
+    Every notebook shows this, even one that hasn't been run. Such a notebook strips inline SVG and leaves only its
+    text.
+    """
+    data = base64.b64encode(content.encode() if isinstance(content, str) else content).decode()
+    return (
+        f'<img alt="{escape(alt_text)}" width="{width}" style="{IMAGE_STYLE}" '
+        f'src="data:image/{subtype};base64,{data}">'
+    )

@@ -1,0 +1,98 @@
+"""Turns the region's successive states into the frames of a live map. It does no I/O."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from datetime import datetime
+
+from aurora_lab.course.views.cluster_map import ClusterMap, render_map, select_resources
+from aurora_lab.course.views.map_changes import describe_changes
+from aurora_lab.course.views.text_map import LiveState
+
+LIVE, UNREACHABLE, STOPPED = "live", "away", "still"
+MAX_CHANGE_LINES = 3
+"""More than one, because a failover causes several changes within a second."""
+
+_LIVE_STATUS_LINE = "This map is live."
+
+
+@dataclass(frozen=True, slots=True)
+class Frame:
+    """The map at one point in time."""
+
+    seen: LiveState
+    """The region's last response."""
+    rendered: ClusterMap
+    state: str
+    """LIVE, UNREACHABLE (the region doesn't respond) or STOPPED (the map is no longer updated)."""
+    status_line: str
+    """Tells the learner whether the map is current."""
+    recent_changes: tuple[str, ...] = ()
+    """The latest changes, each with its time; the newest last."""
+
+    def to_widget_state(self) -> dict[str, str | list[str] | list[list[str]]]:
+        """Return the frame as JSON values for the notebook's front end."""
+        return {
+            "svg": self.rendered.svg,
+            "words": self.rendered.text,
+            "state": self.state,
+            "note": self.status_line,
+            "said": list(self.recent_changes),
+            "lately": [[title, lines] for title, lines in self.rendered.recent_activity],
+        }
+
+
+class FrameSequence:
+    """Produces one map's successive frames. `cluster` is the cluster to show, or None for all."""
+
+    def __init__(
+        self, seen: LiveState, cluster: str | None = None, rendered: ClusterMap | None = None
+    ) -> None:
+        self._cluster = cluster
+        self.last = Frame(seen, rendered or render_map(seen, cluster), LIVE, _LIVE_STATUS_LINE)
+
+    def advance(self, state: LiveState | None, now: datetime) -> Frame:
+        """Return the frame for a new state of the region, which is None if the region didn't respond."""
+        last = self.last
+        if state is None:
+            if last.state != UNREACHABLE:
+                status_line = (
+                    f"The region hasn't answered since {_format_time(now)}. The map shows what was seen last; "
+                    "`aurora-lab start` starts it."
+                )
+                self.last = replace(
+                    last,
+                    state=UNREACHABLE,
+                    status_line=status_line,
+                    recent_changes=self._append_changes(now, ["the region does not answer"]),
+                )
+        elif state != last.seen or last.state != LIVE:
+            descriptions = describe_changes(
+                select_resources(last.seen, self._cluster), select_resources(state, self._cluster)
+            )
+            if last.state == UNREACHABLE:
+                descriptions.insert(0, "the region answers again")
+            rendered = render_map(state, self._cluster)
+            self.last = Frame(
+                state, rendered, LIVE, _LIVE_STATUS_LINE, self._append_changes(now, descriptions)
+            )
+        return self.last
+
+    def _append_changes(self, now: datetime, descriptions: list[str]) -> tuple[str, ...]:
+        lines = (
+            (*self.last.recent_changes, f"{_format_time(now)} {'; '.join(descriptions)}.")
+            if descriptions
+            else self.last.recent_changes
+        )
+        return lines[-MAX_CHANGE_LINES:]
+
+    def freeze(self, now: datetime, reason: str) -> Frame:
+        """Return the final frame, which shows `reason` (a clause) as the cause for stopping."""
+        self.last = replace(
+            self.last, state=STOPPED, status_line=f"This map stopped at {_format_time(now)}: {reason}."
+        )
+        return self.last
+
+
+def _format_time(now: datetime) -> str:
+    return now.strftime("%H:%M:%S")

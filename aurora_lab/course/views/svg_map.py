@@ -1,0 +1,335 @@
+"""Renders the region's live state as an SVG map. It does no I/O.
+
+Color is never the only indicator of a role. A writer has a diamond, a thick outline and a label, a reader has a
+circle, and an RDS standby has a square. Lines are solid for the writer endpoint, dashed for the reader endpoint, and
+dotted for custom endpoints. Text and background use the notebook's theme (JupyterLab's and VS Code's variables).
+Lines have colors of medium lightness, which are visible on light and dark themes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from html import escape
+from textwrap import wrap
+
+from aurora_lab.course.views import map_changes, text_map
+from aurora_lab.course.views.drawing import (
+    BACKGROUND_COLOR,
+    DIM_TEXT_COLOR,
+    PANEL_COLOR,
+    TEXT_COLOR,
+    THEME_CSS,
+    chars_that_fit,
+    svg_text,
+)
+from aurora_lab.course.views.text_map import CUSTOM, READER, WRITER, EndpointRoute, LiveState
+
+WIDTH = 820
+MARGIN, GAP = 12, 8
+PILL_TOP, PILL_HEIGHT = 38, 42
+LANE_WIDTH = 9
+BOX_HEIGHT, BOX_GAP = 82, 8
+NODE_HEIGHT = 42
+ROLE_COLORS = {WRITER: "#d4682a", READER: "#4a84d8", CUSTOM: "#9a72d8"}
+DASHES = {WRITER: "", READER: " stroke-dasharray='7 4'", CUSTOM: " stroke-dasharray='2 3'"}
+ERROR_COLOR, NEUTRAL_COLOR = "#d64560", "#8a919c"
+STANDBY = "standby"
+"""An RDS Multi-AZ instance's standby serves no clients, so it must not look like a reader."""
+Rect = tuple[float, float, float, float]
+"""Left, top, width and height."""
+
+
+def render_svg_map(
+    state: LiveState, clusters: Sequence[LiveState], rds_instances: Sequence[LiveState], empty_message: str
+) -> str:
+    """Render the whole map, with clusters above RDS instances."""
+    parts, top = [], 0.0
+    for markup, height in _draw_sections(state, clusters, rds_instances, empty_message):
+        parts.append(f"<g transform='translate(0 {top:g})'>{markup}</g>")
+        top += height
+    return (
+        f"<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 {WIDTH} {top:g}' width='{WIDTH}' "
+        f"height='{top:g}' role='img' style=\"max-width:100%;height:auto;{THEME_CSS}\" "
+        "font-family='system-ui, sans-serif'><title>Map of the region</title>"
+        f"<rect width='{WIDTH}' height='{top:g}' rx='8' fill='{BACKGROUND_COLOR}'/>{''.join(parts)}</svg>"
+    )
+
+
+def _draw_sections(
+    state: LiveState, clusters: Sequence[LiveState], rds_instances: Sequence[LiveState], empty_message: str
+) -> Iterable[tuple[str, float]]:
+    """Yield (markup, height) for each section of the map, from top to bottom."""
+    zones = [str(state["region"]) + letter for letter in "abc"]
+    if not clusters and not rds_instances:
+        yield svg_text(WIDTH / 2, 44, empty_message, 15, DIM_TEXT_COLOR, anchor="middle"), 72
+    for cluster in clusters:
+        yield _draw_cluster(cluster, zones)
+        yield _draw_problems([cluster, *cluster["instances"]])
+    if rds_instances:
+        yield _draw_rds_instances(rds_instances, zones)
+        yield _draw_problems(rds_instances)
+
+
+def _draw_problems(items: Iterable[LiveState]) -> tuple[str, float]:
+    """Draw the reasons why servers aren't running. They are wrapped and not truncated, because they say what to do."""
+    max_chars = int(chars_that_fit(WIDTH - 2 * MARGIN - 12, 12, bold=True))
+    lines = [line for cause in text_map.unique_problems(items) for line in wrap(f"✗ {cause}", max_chars)]
+    markup = (
+        svg_text(MARGIN + 6, 12 + number * 17, line, 12, ERROR_COLOR, bold=True)
+        for number, line in enumerate(lines)
+    )
+    return "".join(markup), 17 * len(lines) + 8 * bool(lines)
+
+
+class _ClusterLayout:
+    """The coordinates in a cluster's section of the map."""
+
+    def __init__(self, cluster: LiveState, zones: Sequence[str]) -> None:
+        self.endpoints = text_map.endpoint_routes(cluster)
+        self.zones = {zone: _in_zone(cluster["instances"], zone) for zone in zones}
+        self.column_width = (WIDTH - 2 * MARGIN) / len(zones)
+        self.top = PILL_TOP + PILL_HEIGHT + 14 + 7 * len(self.endpoints)
+        max_per_zone = max(map(len, self.zones.values()))
+        self.bottom = self.top + 30 + max(1, max_per_zone) * (BOX_HEIGHT + BOX_GAP)
+        self.gutter = 14 + LANE_WIDTH * len(self.endpoints)
+        self.boxes: dict[str, tuple[float, float]] = {}
+        for number, items in enumerate(self.zones.values()):
+            for level, item in enumerate(items):
+                left = self.zone_left(number) + self.gutter
+                self.boxes[item["id"]] = (left, self.top + 28 + level * (BOX_HEIGHT + BOX_GAP))
+
+    @property
+    def box_width(self) -> float:
+        return self.column_width - GAP - self.gutter - 10
+
+    def zone_left(self, number: int) -> float:
+        return MARGIN + number * self.column_width + GAP / 2
+
+    def lane_x(self, left: float, number: int) -> float:
+        """Return the x of the vertical line for endpoint `number`, to the left of the box at `left`."""
+        return left - self.gutter + 10 + number * LANE_WIDTH
+
+
+def _in_zone(items: Iterable[LiveState], zone: str) -> list[LiveState]:
+    return [item for item in items if item["az"] == zone]
+
+
+def _draw_cluster(cluster: LiveState, zones: Sequence[str]) -> tuple[str, float]:
+    layout = _ClusterLayout(cluster, zones)
+    markup = svg_text(
+        WIDTH / 2,
+        24,
+        f"cluster {cluster['id']}: {cluster['status']}",
+        15,
+        TEXT_COLOR,
+        bold=True,
+        anchor="middle",
+    )
+    max_connections = max([10, *(int(item.get("connections") or 0) for item in cluster["instances"])])
+    for number, (zone, items) in enumerate(layout.zones.items()):
+        markup += _draw_zone(
+            layout.zone_left(number), layout.top, layout.column_width - GAP, layout.bottom, zone
+        )
+        for item in items:
+            markup += _draw_instance(item, *layout.boxes[item["id"]], layout.box_width, max_connections)
+    if not cluster["instances"]:
+        markup += svg_text(WIDTH / 2, layout.top + 70, "no instance", 13, DIM_TEXT_COLOR, anchor="middle")
+    # Draw endpoints last, on top, because the map is mainly about what they resolve to.
+    for number, endpoint in enumerate(layout.endpoints):
+        markup += _draw_endpoint(layout, number, endpoint)
+    volume, height = _draw_volume(cluster, layout)
+    return markup + volume, layout.bottom + 8 + height + 14
+
+
+def _draw_zone(left: float, top: float, width: float, bottom: float, zone: str) -> str:
+    return (
+        f"<rect x='{left:g}' y='{top:g}' width='{width:g}' height='{bottom - top:g}' rx='6' fill='none' "
+        f"stroke='{NEUTRAL_COLOR}' stroke-dasharray='1 3'/>"
+        + svg_text(left + width - 8, top + 17, zone, 12, DIM_TEXT_COLOR, anchor="end")
+    )
+
+
+def _draw_endpoint(layout: _ClusterLayout, number: int, endpoint: EndpointRoute) -> str:
+    """Draw an endpoint with a line down its lane in each AZ, and an arrow to each of its instances."""
+    step = (WIDTH - 2 * MARGIN) / len(layout.endpoints)
+    middle, width = MARGIN + step * (number + 0.5), min(step - 8, 270)
+    color, dashes = ROLE_COLORS[endpoint.kind], DASHES[endpoint.kind]
+    line = f"fill='none' stroke='{color}' stroke-width='2'{dashes}"
+    bus = PILL_TOP + PILL_HEIGHT + 10 + number * 7
+    markup = ""
+    trunks: dict[float, float] = {}
+    for member in endpoint.instances:
+        if member in layout.boxes:
+            left, top = layout.boxes[member]
+            lane, arrow_y = layout.lane_x(left, number), top + 12 + number * LANE_WIDTH
+            trunks[lane] = max(trunks.get(lane, 0.0), arrow_y)
+            markup += (
+                f"<path class='al-{endpoint.kind} al-arrow' data-to='{escape(member)}' "
+                f"d='M {lane:g} {arrow_y:g} H {left - 6:g}' {line}/>"
+                f"<path d='M {left - 7:g} {arrow_y - 4:g} l 7 4 l -7 4 z' fill='{color}'/>"
+            )
+    for lane, trunk_bottom in trunks.items():
+        markup += f"<path d='M {middle:g} {PILL_TOP + PILL_HEIGHT} V {bus:g} H {lane:g} V {trunk_bottom:g}' {line}/>"
+    left = middle - width / 2
+    label, target = endpoint.label, endpoint.target_text
+    if len(label) > chars_that_fit(width - 12, 13, bold=True):
+        label = label.removesuffix(" endpoint").removeprefix("custom: ")
+    if len(endpoint.instances) > 1 and len(target) + 2 > chars_that_fit(width - 12, 12):
+        target = f"{len(endpoint.instances)} instances"
+    return (
+        markup + f"<g><title>{escape(endpoint.label)} leads to {escape(endpoint.target_text)}</title>"
+        f"<rect x='{left:g}' y='{PILL_TOP}' width='{width:g}' height='{PILL_HEIGHT}' rx='12' fill='{BACKGROUND_COLOR}' "
+        f"stroke='{color}' stroke-width='2'{dashes}/>"
+        + svg_text(
+            middle, PILL_TOP + 17, label, 13, TEXT_COLOR, bold=True, max_width=width - 12, anchor="middle"
+        )
+        + svg_text(
+            middle, PILL_TOP + 34, f"→ {target}", 12, TEXT_COLOR, max_width=width - 12, anchor="middle"
+        )
+        + "</g>"
+    )
+
+
+def _draw_instance(item: LiveState, left: float, top: float, width: float, max_connections: int) -> str:
+    role = item["role"]
+    lines = [
+        f"{role}, {text_map.instance_status(item)}",
+        text_map.format_tier_and_class(item),
+        text_map.format_load(item),
+    ]
+    if len(lines[2]) > chars_that_fit(width - 20, 12):
+        lines[2] = text_map.format_load(item, short=True)
+    share = min(1.0, int(item.get("connections") or 0) / max_connections)
+    bar = (
+        f"<rect x='{left + 14:g}' y='{top + BOX_HEIGHT - 8:g}' width='{(width - 28) * share:g}' height='3' "
+        f"fill='{ROLE_COLORS[role]}'/>"
+    )
+    box = _draw_box(
+        (left, top, width, BOX_HEIGHT), str(item["id"]), lines, role, is_healthy=text_map.is_serving(item)
+    )
+    return box + (bar if share else "")
+
+
+def _draw_box(rect: Rect, name: str, lines: Sequence[str], role: str, *, is_healthy: bool) -> str:
+    """Draw an instance's symbol and name above lines of text. The outline is dashed unless it is healthy."""
+    left, top, width, height = rect
+    color, stroke_width = ROLE_COLORS.get(role, NEUTRAL_COLOR), 3 if role == WRITER else 1.5
+    dashes = "" if is_healthy else " stroke-dasharray='6 4'"
+    x, y = left + 17, top + 17
+    hollow = f"fill='none' stroke='{color}' stroke-width='2.5'"
+    symbol = {
+        WRITER: f"<path d='M {x:g} {y - 7:g} l 7 7 l -7 7 l -7 -7 z' fill='{color}'/>",
+        READER: f"<circle cx='{x:g}' cy='{y:g}' r='5.5' {hollow}/>",
+        STANDBY: f"<rect x='{x - 5:g}' y='{y - 5:g}' width='10' height='10' {hollow}/>",
+    }[role]
+    markup = (
+        f"<g class='al-box al-{role}' data-id='{escape(name)}'><title>{escape(', '.join([name, *lines]))}</title>"
+        f"<rect x='{left:g}' y='{top:g}' width='{width:g}' height='{height:g}' rx='6' "
+        f"fill='{PANEL_COLOR if is_healthy else BACKGROUND_COLOR}' stroke='{color}' "
+        f"stroke-width='{stroke_width:g}'{dashes}/>{symbol}"
+        + svg_text(left + 30, top + 22, name, 14, TEXT_COLOR, bold=True, max_width=width - 36)
+    )
+    for number, line in enumerate(lines):
+        markup += svg_text(left + 14, top + 38 + number * 15, line, 12, TEXT_COLOR, max_width=width - 20)
+    return markup + "</g>"
+
+
+def _draw_volume(cluster: LiveState, layout: _ClusterLayout) -> tuple[str, float]:
+    top, volume = layout.bottom + 8, cluster.get("volume")
+    height = 50 + NODE_HEIGHT + 8 if volume and volume["nodes"] else 36
+    frame = (
+        f"<rect x='{MARGIN + 4}' y='{top:g}' width='{WIDTH - 2 * MARGIN - 8}' height='{height}' rx='14' "
+        f"fill='none' stroke='{NEUTRAL_COLOR}' stroke-width='1.5'/>"
+    )
+    if not volume or not volume["nodes"]:
+        return frame + svg_text(
+            WIDTH / 2, top + 23, "cluster volume, spread over the three AZs", 13, TEXT_COLOR, anchor="middle"
+        ), height
+    max_width = WIDTH - 60
+    title = f"cluster volume: {text_map.format_volume_health(volume)}"
+    markup = (
+        frame
+        + svg_text(
+            WIDTH / 2, top + 20, title, 13, TEXT_COLOR, bold=True, max_width=max_width, anchor="middle"
+        )
+        + svg_text(
+            WIDTH / 2,
+            top + 38,
+            "; ".join(text_map.format_volume_details(volume)),
+            12,
+            TEXT_COLOR,
+            max_width=max_width,
+            anchor="middle",
+        )
+    )
+    for number, zone in enumerate(layout.zones):
+        nodes = _in_zone(volume["nodes"], zone)
+        width = (layout.column_width - GAP - 16) / max(1, len(nodes))
+        for index, node in enumerate(nodes):
+            markup += _draw_storage_node(
+                node, layout.zone_left(number) + 8 + index * width + 3, top + 50, width - 6
+            )
+    return markup, height
+
+
+def _draw_storage_node(node: LiveState, left: float, top: float, width: float) -> str:
+    is_healthy, state = node["state"] == text_map.IN_SYNC, str(node["state"])
+    symbol = "✓" if is_healthy else "…" if state in map_changes.TRANSIENT_NODE_STATES else "✗"
+    line = (
+        f"stroke='{NEUTRAL_COLOR}'"
+        if is_healthy
+        else (
+            f"stroke='{NEUTRAL_COLOR if state in map_changes.TRANSIENT_NODE_STATES else ERROR_COLOR}' "
+            "stroke-width='2' stroke-dasharray='5 3'"
+        )
+    )
+    return (
+        f"<g class='al-node' data-id='{escape(node['id'])}'><title>{escape(str(node['id']))} {escape(state)}</title>"
+        f"<rect x='{left:g}' y='{top:g}' width='{width:g}' height='{NODE_HEIGHT}' rx='5' "
+        f"fill='{PANEL_COLOR if is_healthy else BACKGROUND_COLOR}' {line}/>"
+        + svg_text(left + 7, top + 17, f"{symbol} {node['id']} {state}", 12, TEXT_COLOR, max_width=width - 7)
+        + svg_text(left + 7, top + 34, text_map.format_node_scl(node), 12, TEXT_COLOR, max_width=width - 9)
+        + "</g>"
+    )
+
+
+def _draw_rds_instances(rds_instances: Sequence[LiveState], zones: Sequence[str]) -> tuple[str, float]:
+    """Draw each RDS instance and standby in its AZ. An instance's box names the target of its endpoint."""
+    boxes_by_zone: dict[str, list[tuple[str, list[str], str, bool]]] = {zone: [] for zone in zones}
+    for item in rds_instances:
+        targets = ", ".join(item.get("leads_to") or ()) or "nothing"
+        lines = [
+            f"{text_map.format_rds_role(item)}, {text_map.instance_status(item)}",
+            f"own {item.get('storage_gib', '?')} GiB, {item.get('class', '')}",
+            text_map.format_load(item),
+            f"endpoint → {targets}",
+        ]
+        role = READER if item.get("source") else WRITER
+        boxes_by_zone.setdefault(str(item["az"]), []).append(
+            (item["id"], lines, role, text_map.is_serving(item))
+        )
+        if standby := item.get("standby"):
+            standby_lines = [
+                text_map.format_standby_state(standby),
+                "a copy of its storage",
+                "serves nobody",
+                "no endpoint",
+            ]
+            is_healthy = standby_lines[0] == "synchronous"
+            boxes_by_zone.setdefault(str(standby["az"]), []).append(
+                (f"standby of {item['id']}", standby_lines, STANDBY, is_healthy)
+            )
+    top, height = 34, BOX_HEIGHT + 13
+    max_per_zone = max(map(len, boxes_by_zone.values()))
+    bottom = top + 30 + max_per_zone * (height + BOX_GAP)
+    column = (WIDTH - 2 * MARGIN) / len(boxes_by_zone)
+    markup = svg_text(WIDTH / 2, 22, "RDS DB instances", 15, TEXT_COLOR, bold=True, anchor="middle")
+    for number, (zone, boxes) in enumerate(boxes_by_zone.items()):
+        left = MARGIN + number * column + GAP / 2
+        markup += _draw_zone(left, top, column - GAP, bottom, zone)
+        for level, (name, lines, role, is_healthy) in enumerate(boxes):
+            y = top + 28 + level * (height + BOX_GAP)
+            markup += _draw_box(
+                (left + 10, y, column - GAP - 20, height), name, lines, role, is_healthy=is_healthy
+            )
+    return markup, bottom + 14

@@ -1,0 +1,275 @@
+"""Formats the region's live state as text, for the map's labels, terminals and screen readers. It does no I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any
+
+from aurora_lab.models.quorum import AURORA_QUORUM
+
+LiveState = Mapping[str, Any]
+"""The response to `GET /_lab/live`, or a part of it such as a cluster or an instance."""
+WRITER, READER, CUSTOM = "writer", "reader", "custom"
+IN_SYNC = "in-sync"
+UP_TO_DATE_NODE_STATES = frozenset({IN_SYNC, "idle", "starting"})
+"""States of a storage node that has missed no WAL."""
+
+
+@dataclass(frozen=True, slots=True)
+class EndpointRoute:
+    """An endpoint, and the instances that it can currently resolve to."""
+
+    kind: str
+    """`writer`, `reader` or `custom`."""
+    label: str
+    instances: tuple[str, ...]
+
+    @property
+    def target_text(self) -> str:
+        """The instances as a comma-separated list, or "nothing"."""
+        return ", ".join(self.instances) or "nothing"
+
+
+def endpoint_routes(cluster: LiveState) -> list[EndpointRoute]:
+    """Return a cluster's endpoints, without instance endpoints, whose targets never change."""
+    targets = cluster.get("leads_to") or {}
+    return [
+        EndpointRoute(WRITER, "writer endpoint", tuple(targets.get(WRITER) or ())),
+        EndpointRoute(READER, "reader endpoint", tuple(targets.get(READER) or ())),
+        *(
+            EndpointRoute(
+                CUSTOM, f"custom: {first_dns_label(item['endpoint'])}", tuple(item.get("leads_to") or ())
+            )
+            for item in cluster.get("custom") or ()
+        ),
+    ]
+
+
+def first_dns_label(host: object) -> str:
+    return str(host).partition(".")[0]
+
+
+def format_lsn(lsn: object) -> str:
+    """Format an LSN as PostgreSQL does, or return "-" if there is none."""
+    return f"{lsn >> 32:X}/{lsn & 0xFFFFFFFF:X}" if isinstance(lsn, int) else "-"
+
+
+def instance_status(item: LiveState) -> str:
+    """Return an instance's status. If it is "available" but paused or not running, say that instead."""
+    server = item.get("server", "running")
+    pause = (item.get("serverless") or {}).get("pause")
+    if item["status"] == "available" and pause:
+        return str(pause)
+    if item["status"] == "available" and server != "running":
+        return f"server {server}"
+    return str(item["status"])
+
+
+def is_serving(item: LiveState) -> bool:
+    """Return whether an instance is available and its server is running."""
+    return instance_status(item) == "available"
+
+
+def unique_problems(items: Iterable[LiveState]) -> list[str]:
+    """Return the reasons why clusters and instances aren't running, without duplicates."""
+    return list(dict.fromkeys(str(item["problem"]) for item in items if item.get("problem")))
+
+
+def format_load(item: LiveState, short: bool = False) -> str:
+    """Format an instance's connection count and, for a reader, its lag."""
+    count = int(item.get("connections") or 0)
+    connections = f"{count} conn." if short else f"{count} connection{'' if count == 1 else 's'}"
+    lag = item.get("lag_ms")
+    return (
+        connections if lag is None or item.get("role") == WRITER else f"{connections}, lag {format_lag(lag)}"
+    )
+
+
+def format_lag(lag_ms: float) -> str:
+    """Format a lag, rounded so that it stays readable while it changes."""
+    if lag_ms >= 10_000:
+        return f"{lag_ms / 1000:.0f} s"
+    if lag_ms >= 1000:
+        return f"{lag_ms / 1000:.1f} s"
+    return f"{lag_ms:.0f} ms"
+
+
+def format_tier_and_class(item: LiveState) -> str:
+    """Format an instance's promotion tier, and its class or serverless ACUs."""
+    parts = [] if item.get("tier") is None else [f"tier {item['tier']}"]
+    acus = (item.get("serverless") or {}).get("acus")
+    if acus is not None:
+        parts.append(f"serverless {acus:g} ACU{'' if acus == 1 else 's'}")
+    elif item.get("class"):
+        parts.append(str(item["class"]))
+    return ", ".join(parts)
+
+
+def is_idle_or_starting(volume: LiveState) -> bool:
+    """Return whether a volume lacks a write quorum only because no writer runs, or the writer has just started.
+
+    A node that is catching up doesn't qualify. It has missed WAL, so commits did wait for it.
+    """
+    return not volume["write_quorum"] and all(
+        node["state"] in UP_TO_DATE_NODE_STATES for node in volume["nodes"]
+    )
+
+
+def format_volume_health(volume: LiveState) -> str:
+    """Describe how many storage nodes are in sync, and whether commits can proceed."""
+    nodes = volume["nodes"]
+    if nodes and all(node["state"] == "idle" for node in nodes):
+        return "no writer is running; the storage nodes keep the log"
+    if is_idle_or_starting(volume):
+        return "the storage nodes are starting"
+    in_sync = sum(node["state"] == IN_SYNC for node in nodes)
+    meaning = "commits go on" if volume["write_quorum"] else "commits wait"
+    return f"{in_sync} of {len(nodes)} storage nodes in sync, {meaning}"
+
+
+def format_volume_details(volume: LiveState) -> list[str]:
+    """Return lines about a volume's quorums and LSNs, where known."""
+    return [
+        *([] if is_idle_or_starting(volume) else [format_quorums(volume)]),
+        *([format_volume_lsns(volume)] if volume["vcl"] else []),
+    ]
+
+
+def format_quorums(volume: LiveState) -> str:
+    write, read = (
+        f"{name} quorum ({needed} of {AURORA_QUORUM.copies}): {'yes' if volume[f'{name}_quorum'] else 'NO'}"
+        for name, needed in (("write", AURORA_QUORUM.write), ("read", AURORA_QUORUM.read))
+    )
+    return f"{write}; {read}"
+
+
+def format_volume_lsns(volume: LiveState) -> str:
+    """Format the LSNs up to which the volume is complete and durable (FACTS 2.24, 2.28)."""
+    return f"log complete to VCL {format_lsn(volume['vcl'])}, durable to VDL {format_lsn(volume['vdl'])}"
+
+
+def format_node_scl(node: LiveState, prefix: str = "") -> str:
+    """Format the LSN up to which a storage node has WAL without gaps, or return "" if it has none yet."""
+    return f"{prefix}SCL {format_lsn(node['scl'])}" if node["scl"] else ""
+
+
+def format_rds_role(item: LiveState) -> str:
+    return f"replica of {item['source']}" if item.get("source") else "primary"
+
+
+def format_event(event: LiveState) -> str:
+    return f"{format_local_time(event['at'])} {event['SourceIdentifier']}: {event['Message']}"
+
+
+def format_connection(connection: LiveState) -> str:
+    """Format a connection's time, endpoint and instance."""
+    labels = {
+        ".cluster-ro-": "reader endpoint of ",
+        ".cluster-custom-": "custom endpoint ",
+        ".cluster-": "writer endpoint of ",
+        ".global-": "global writer endpoint of ",
+        ".dsql.": "endpoint of DSQL cluster ",
+    }
+    if ".proxy-" in connection["host"]:
+        return (
+            f"{format_local_time(connection['at'])} through the proxy {first_dns_label(connection['host'])}"
+        )
+    kind = next(
+        (label for fragment, label in labels.items() if fragment in connection["host"]), "instance endpoint "
+    )
+    return (
+        f"{format_local_time(connection['at'])} through the {kind}{first_dns_label(connection['host'])} to "
+        f"{connection['instance']}"
+    )
+
+
+def format_local_time(timestamp: str) -> str:
+    """Format an ISO 8601 timestamp as the local time of day."""
+    return datetime.fromisoformat(timestamp).astimezone().strftime("%H:%M:%S")
+
+
+def format_empty_map(cluster: str | None) -> str:
+    return (
+        f"There is no cluster {cluster} in the region." if cluster else "There is no cluster in the region."
+    )
+
+
+def render_text_map(
+    state: LiveState, clusters: Sequence[LiveState], rds_instances: Sequence[LiveState], empty_message: str
+) -> str:
+    parts = [_cluster_lines(item) for item in clusters]
+    if rds_instances:
+        parts.append(_rds_instance_lines(rds_instances))
+    if not parts:
+        parts.append([empty_message])
+    for title, lines in recent_activity(state):
+        parts.append([title, *(f"  {line}" for line in lines)])
+    return "\n\n".join("\n".join(part) for part in parts)
+
+
+def recent_activity(state: LiveState, limit: int = 5) -> list[tuple[str, list[str]]]:
+    """Return (heading, lines) for the latest events and connections, omitting empty sections."""
+    sections = [
+        ("Events", [format_event(item) for item in (state.get("events") or [])[-limit:]]),
+        (
+            "Newest connections",
+            [format_connection(item) for item in (state.get("connections") or [])[-limit:]],
+        ),
+    ]
+    return [(title, lines) for title, lines in sections if lines]
+
+
+def _cluster_lines(cluster: LiveState) -> list[str]:
+    lines = [f"cluster {cluster['id']}: {cluster['status']}"]
+    lines += [f"  {cause}" for cause in unique_problems([cluster, *cluster["instances"]])]
+    for item in cluster["instances"]:
+        lines.append(
+            f"  {item['id']:<20} {item['role']:<7} {item['az']:<12} {instance_status(item)}, "
+            f"{format_tier_and_class(item)}, {format_load(item)}"
+        )
+    if not cluster["instances"]:
+        lines.append("  no instance")
+    for route in endpoint_routes(cluster):
+        name = route.label.replace("custom: ", "custom endpoint ")
+        lines.append(f"  the {name} leads to {route.target_text}")
+    if cluster["instances"]:
+        lines.append("  the endpoint of an instance always leads to that instance")
+    if volume := cluster.get("volume"):
+        lines.append(f"  cluster volume: {format_volume_health(volume)}")
+        lines += [f"    {'; '.join(detail_lines)}"] if (detail_lines := format_volume_details(volume)) else []
+        for zone, nodes in group_by_zone(volume["nodes"]).items():
+            summary = "; ".join(
+                f"{node['id']} {node['state']}{format_node_scl(node, ', ')}" for node in nodes
+            )
+            lines.append(f"    {zone}: {summary}")
+    return lines
+
+
+def group_by_zone(items: Iterable[LiveState]) -> dict[str, list[LiveState]]:
+    """Group instances or storage nodes by AZ, sorted by AZ."""
+    grouped: dict[str, list[LiveState]] = {}
+    for item in items:
+        grouped.setdefault(str(item["az"]), []).append(item)
+    return dict(sorted(grouped.items()))
+
+
+def _rds_instance_lines(rds_instances: Sequence[LiveState]) -> list[str]:
+    lines = ["RDS DB instances, each with storage of its own"]
+    for item in rds_instances:
+        role = format_rds_role(item)
+        lines.append(
+            f"  {item['id']:<20} {role:<7} {item['az']:<12} {instance_status(item)}, {format_load(item)}"
+        )
+        lines.append(f"    its endpoint leads to {', '.join(item.get('leads_to') or ()) or 'nothing'}")
+        lines += [f"    {cause}" for cause in unique_problems([item])]
+        if standby := item.get("standby"):
+            lines.append(f"    standby in {standby['az']}: {format_standby_state(standby)}, serves nobody")
+    return lines
+
+
+def format_standby_state(standby: LiveState) -> str:
+    if standby.get("server", "running") != "running":
+        return f"server {standby['server']}"
+    return "synchronous" if standby["synchronous"] else "being made"

@@ -1,0 +1,132 @@
+"""Computes when I/O-Optimized is cheaper than Standard (FACTS 8.37).
+
+Let C, S and I be the costs of compute, storage and I/O at Standard prices, and C' and S' the costs at I/O-Optimized
+prices, where I/O is free. I/O-Optimized is cheaper when
+
+    I  >  (C' - C) + (S' - S)
+
+I/O-Optimized instances cost 1.30 times as much, and storage 2.25 times. That gives I > 0.30 C + 1.25 S for
+provisioned instances, and I > C/3 + 1.25 S for Serverless at 0.16 instead of 0.12. The price list rounds each
+instance's price, so the factor is only close to 0.30, and this module uses the actual prices.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from fractions import Fraction
+from typing import Any, Final
+
+from aurora_lab.models.billing import COMPUTE, IO, MILLION, STORAGE, Bill, bill
+from aurora_lab.models.curves import ZERO_CURVE, Curve, Number, to_fraction
+from aurora_lab.models.money import round_dollars
+from aurora_lab.models.price_book import PriceBook
+from aurora_lab.models.usage import ClusterUsage
+
+SECONDS_PER_HOUR: Final = 3600
+
+
+@dataclass(frozen=True, slots=True)
+class BreakEven:
+    """The Standard and I/O-Optimized bills for the same usage, and the I/O volume at which they are equal."""
+
+    standard: Bill
+    io_optimized: Bill
+    terms: Mapping[str, Fraction]
+    """The extra costs of I/O-Optimized in dollars, for provisioned compute, serverless compute and storage."""
+    io_price: Fraction
+    """Dollars per I/O."""
+    rest: Fraction
+    """The cost of compute and storage on the Standard bill, without secondary clusters."""
+    standard_io_cost: Fraction
+    """The cost of I/O on the Standard bill, without secondary clusters."""
+
+    @property
+    def io_spend(self) -> Fraction:
+        """The I/O cost in dollars at which both bills are equal."""
+        return sum(self.terms.values(), Fraction(0))
+
+    @property
+    def ios(self) -> Fraction:
+        """The number of I/Os at which both bills are equal."""
+        return self.io_spend / self.io_price
+
+    @property
+    def ios_per_second(self) -> Fraction:
+        """The average I/O rate at which both bills are equal."""
+        return self.ios / (self.standard.hours * SECONDS_PER_HOUR) if self.standard.hours else Fraction(0)
+
+    @property
+    def driver(self) -> str:
+        """The name of the largest term, or "" if there is none."""
+        return max(self.terms, key=lambda name: self.terms[name]) if self.io_spend else ""
+
+    @property
+    def share(self) -> Fraction:
+        """I/O's share of the Standard cost of compute, storage and I/O at the break-even point: AWS's "25 %"."""
+        total = self.rest + self.io_spend
+        return self.io_spend / total if total else Fraction(0)
+
+    @property
+    def savings(self) -> Fraction:
+        """The dollars that I/O-Optimized saves, negative if it costs more."""
+        return self.standard.total - self.io_optimized.total
+
+    def to_json(self) -> dict[str, Any]:
+        return {
+            "standard": str(self.standard.rounded_total),
+            "io_optimized": str(self.io_optimized.rounded_total),
+            "io_spend": str(round_dollars(self.io_spend)),
+            "ios": float(self.ios),
+            "ios_a_second": float(self.ios_per_second),
+            "share_of_standard_bill": float(self.share),
+            "terms": {name: str(round_dollars(cost)) for name, cost in self.terms.items()},
+            "driver": self.driver,
+            "io_optimized_saves": str(round_dollars(self.savings)),
+            "known": not self.standard.not_measured,
+        }
+
+
+def compute_break_even(book: PriceBook, usage: ClusterUsage, start: Number, end: Number) -> BreakEven:
+    """Compare both storage types for the same usage. Raise PriceBookError if a price is missing."""
+    standard = bill(book, replace(usage, io_optimized=ZERO_CURVE), start, end)
+    optimized = bill(book, replace(usage, io_optimized=Curve.constant(1, start)), start, end)
+    # Clusters in other Regions keep their own storage type.
+    extra_costs = {
+        "provisioned compute": _section_cost(usage, optimized, COMPUTE, "hour")
+        - _section_cost(usage, standard, COMPUTE, "hour"),
+        "serverless compute": _section_cost(usage, optimized, COMPUTE, "ACU-hour")
+        - _section_cost(usage, standard, COMPUTE, "ACU-hour"),
+        "storage": _section_cost(usage, optimized, STORAGE, "GB-month")
+        - _section_cost(usage, standard, STORAGE, "GB-month"),
+    }
+    terms = {name: cost for name, cost in extra_costs.items() if cost}
+    return BreakEven(
+        standard,
+        optimized,
+        terms,
+        to_fraction(book.get("io.standard").price) / MILLION,
+        rest=_section_cost(usage, standard, COMPUTE) + _section_cost(usage, standard, STORAGE),
+        standard_io_cost=_section_cost(usage, standard, IO),
+    )
+
+
+def break_even_io_cost(compute: Number, storage: Number, premium: Number = Fraction("0.30")) -> Fraction:
+    """Return the break-even I/O cost in dollars, from the Standard costs of compute and storage (FACTS 8.37).
+
+    `premium` is the relative surcharge on I/O-Optimized compute: 0.30, or 1/3 for Serverless at 0.16.
+    """
+    return to_fraction(premium) * to_fraction(compute) + Fraction("1.25") * to_fraction(storage)
+
+
+def break_even_io_share(compute: Number, storage: Number, premium: Number = Fraction("0.30")) -> Fraction:
+    """Return the break-even I/O cost as a share of the Standard bill, like AWS's "25 %" (FACTS 8.37)."""
+    spend = break_even_io_cost(compute, storage, premium)
+    total = to_fraction(compute) + to_fraction(storage) + spend
+    return spend / total if total else Fraction(0)
+
+
+def _section_cost(usage: ClusterUsage, cluster_bill: Bill, section: str, unit: str = "") -> Fraction:
+    """Return the cost of a section's lines, without secondary clusters. With `unit`, count only lines in that unit."""
+    lines = (line for line in cluster_bill.lines if line.of == usage.name and line.section == section)
+    return sum((line.cost for line in lines if unit in ("", line.price.unit)), Fraction(0))

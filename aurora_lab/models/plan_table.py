@@ -1,0 +1,132 @@
+"""Reads and validates a plan's TOML tables key by key. Each error is one sentence that names the key."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from datetime import date
+from decimal import Decimal
+from difflib import get_close_matches
+from fractions import Fraction
+from typing import Any
+
+from aurora_lab.moved import old_names
+
+MAX_AMOUNT = 10**15
+"""A larger amount is assumed to be a typo."""
+
+
+class PlanError(Exception):
+    """The plan is invalid. The message says what to do."""
+
+
+@old_names(
+    count="read_int",
+    done="reject_unknown_keys",
+    name="qualified_key",
+    number="read_number",
+    table="read_table",
+    tables="read_tables",
+)
+class PlanTable:
+    """A TOML table with validating getters, which raise PlanError. Call `reject_unknown_keys` after the last."""
+
+    def __init__(self, values: Any, where: str, form: str) -> None:
+        """`where` is the table's name, or "" for the top level. `form` is an example for error messages."""
+        if not isinstance(values, dict):
+            raise PlanError(f"{where} must be a table: write it as {form}.")
+        self._values: dict[str, Any] = values
+        self._known_keys: list[str] = []
+        self.where = where
+
+    def qualified_key(self, key: str) -> str:
+        """Return the key's dotted name, for error messages."""
+        return f"{self.where}.{key}" if self.where else key
+
+    def has_key(self, key: str) -> bool:
+        self._known_keys.append(key)
+        return key in self._values
+
+    def read_number(self, key: str, default: Fraction | int = 0, most: int = MAX_AMOUNT) -> Fraction:
+        """Return an exact number from 0 to `most`."""
+        if not self.has_key(key):
+            return Fraction(default)
+        return parse_number(self._values[key], self.qualified_key(key), most)
+
+    def read_int(self, key: str, default: int, least: int, most: int) -> int:
+        value = self._values.get(key, default) if self.has_key(key) else default
+        if not isinstance(value, int) or isinstance(value, bool) or not least <= value <= most:
+            raise PlanError(
+                f"{self.qualified_key(key)} must be a whole number from {least} to {most}, and is {value!r}."
+            )
+        return value
+
+    def read_str(self, key: str, default: str = "", choices: Sequence[str] = ()) -> str:
+        """Return a string, which must be one of `choices` if any are given."""
+        value = self._values.get(key, default) if self.has_key(key) else default
+        if not isinstance(value, str):
+            raise PlanError(f"{self.qualified_key(key)} must be a text in quotes, and is {value!r}.")
+        if choices and value not in choices:
+            raise PlanError(
+                f"{self.qualified_key(key)} must be one of {', '.join(choices)}, and is {value!r}."
+            )
+        return value
+
+    def read_bool(self, key: str) -> bool:
+        """Return a Boolean. The default is false."""
+        value = self._values.get(key, False) if self.has_key(key) else False
+        if not isinstance(value, bool):
+            raise PlanError(f"{self.qualified_key(key)} must be true or false, and is {value!r}.")
+        return value
+
+    def read_date(self, key: str) -> date | None:
+        """Return a TOML date such as 2026-12-01, or None if the key is missing."""
+        value = self._values.get(key) if self.has_key(key) else None
+        if value is not None and type(value) is not date:
+            raise PlanError(
+                f"{self.qualified_key(key)} must be a date as 2026-12-01, without quotes, and is {value!r}."
+            )
+        return value
+
+    def read_raw(self, key: str) -> Any:
+        return self._values[key] if self.has_key(key) else None
+
+    def read_table(self, key: str, form: str) -> PlanTable | None:
+        return PlanTable(self._values[key], self.qualified_key(key), form) if self.has_key(key) else None
+
+    def read_tables(self, key: str, form: str) -> list[PlanTable]:
+        """Return the elements of an array of tables. Error messages number them from 1."""
+        if not self.has_key(key):
+            return []
+        values = self._values[key]
+        if not isinstance(values, list):
+            raise PlanError(f"{self.qualified_key(key)} must be a list of tables: write each as {form}.")
+        return [
+            PlanTable(value, f"{self.qualified_key(key)}[{position}]", form)
+            for position, value in enumerate(values, 1)
+        ]
+
+    def reject_unknown_keys(self) -> None:
+        """Raise PlanError if the table has a key that was never read."""
+        for key in self._values:
+            if key not in self._known_keys:
+                suggestions = get_close_matches(key, self._known_keys, 1, 0.6)
+                hint = (
+                    f"Did you mean {suggestions[0]}?"
+                    if suggestions
+                    else f"There are {', '.join(sorted(set(self._known_keys)))}."
+                )
+                raise PlanError(f"{self.qualified_key(key)} is not known. {hint}")
+
+
+def parse_number(value: Any, name: str, most: int = MAX_AMOUNT) -> Fraction:
+    """Convert a TOML number from 0 to `most` to a fraction. Raise PlanError, calling the value `name`."""
+    is_finite_number = (
+        isinstance(value, int | Decimal) and not isinstance(value, bool) and Decimal(value).is_finite()
+    )
+    if not is_finite_number or not 0 <= value <= most:
+        raise PlanError(f"{name} must be a number from 0 to {most:,}, and is {_format_value(value)}.")
+    return Fraction(value)
+
+
+def _format_value(value: Any) -> str:
+    return str(value) if isinstance(value, int | Decimal) and not isinstance(value, bool) else repr(value)
