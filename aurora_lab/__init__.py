@@ -5,10 +5,10 @@ from __future__ import annotations
 import sys
 
 if sys.argv[:1] and (sys.argv[0].endswith("aurora-lab") or "aurora_lab.cli" in getattr(sys, "orig_argv", ())):
-    import _signal  # type: ignore[import-not-found]  # built in: nothing is read for it
+    import _signal  # type: ignore[import-not-found]  # built in, so the import reads no file
 
-    # The command loads for a while. Ctrl-C just ends it meanwhile, where Python would print what it was loading; then
-    # `cli/main.py` takes over.
+    # Importing the CLI takes a while. Until `cli/main.py` installs its handler, Ctrl-C exits without printing a
+    # traceback of the imports.
     if _signal.getsignal(_signal.SIGINT) is _signal.default_int_handler:
         _signal.signal(_signal.SIGINT, _signal.SIG_DFL)
 
@@ -23,14 +23,14 @@ if TYPE_CHECKING:
 
 
 class WrongSystemError(ImportError):
-    """The lab cannot run on this system. A notebook shows the sentence and no traceback."""
+    """The lab cannot run on this operating system. A notebook shows the message without a traceback."""
 
     def _render_traceback_(self) -> list[str]:
         return [str(self)]
 
 
-def system_complaint(platform: str) -> str:
-    """Return the sentence for a system (as `sys.platform` names it) that cannot run the lab, or an empty string."""
+def unsupported_platform_message(platform: str) -> str:
+    """Return the error message for a `sys.platform` that cannot run the lab, or an empty string."""
     if platform != "win32":
         return ""
     return (
@@ -40,11 +40,11 @@ def system_complaint(platform: str) -> str:
 
 
 def __getattr__(name: str) -> Lab:
-    """`from aurora_lab import lab` makes the notebook's lab; the package itself imports nothing."""
+    """Create the notebook's lab on `from aurora_lab import lab`, so that the package imports quickly."""
     if name == "lab":
-        complaint = system_complaint(sys.platform)
-        if complaint:
-            raise WrongSystemError(complaint)
+        message = unsupported_platform_message(sys.platform)
+        if message:
+            raise WrongSystemError(message)
         from aurora_lab.course.lab import connect  # noqa: PLC0415 - the package must stay light
 
         return connect()

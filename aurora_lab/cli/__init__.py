@@ -1,16 +1,16 @@
 """The `aurora-lab` command.
 
-This file and the package's own `__init__.py` are the first to be read, also by a Python that is too old for
-the rest, so both keep to syntax that Python 3.7 reads.
+This file and `aurora_lab/__init__.py` are imported first, even by a Python that is too old for the rest of the
+package. Both must use only Python 3.7 syntax.
 """
 
 import sys
 
-from aurora_lab import system_complaint
+from aurora_lab import unsupported_platform_message
 
 
-def version_complaint(version: "tuple[int, int]") -> str:
-    """Return the sentence for a Python `version` (major, minor) that is too old, or an empty string."""
+def python_version_error(version: "tuple[int, int]") -> str:
+    """Return an error message if `version` (major, minor) is too old, or an empty string."""
     if version >= (3, 11):
         return ""
     return (
@@ -21,6 +21,6 @@ def version_complaint(version: "tuple[int, int]") -> str:
     )
 
 
-for complaint in (system_complaint(sys.platform), version_complaint(sys.version_info[:2])):
-    if complaint:
-        raise SystemExit(complaint)
+for error_message in (unsupported_platform_message(sys.platform), python_version_error(sys.version_info[:2])):
+    if error_message:
+        raise SystemExit(error_message)

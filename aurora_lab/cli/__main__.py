@@ -1,4 +1,4 @@
-"""Runs the command as `python -m aurora_lab.cli`, for when its script isn't on the PATH."""
+"""Entry point for `python -m aurora_lab.cli`, for when the script isn't on the PATH."""
 
 from aurora_lab.cli.main import main
 

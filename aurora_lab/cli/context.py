@@ -1,4 +1,4 @@
-"""What most commands need: the home, its region, and error messages if one is missing."""
+"""Helpers that most commands share: the home, its region, the console and confirmation prompts."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING
 
 import click
 
-from aurora_lab.cli.failure import CommandError
-from aurora_lab.cli.typed import say
+from aurora_lab.cli.errors import CommandError
+from aurora_lab.cli.invocation import print_message
 from aurora_lab.course.kernel_connection import find_psql_folder
 from aurora_lab.course.places import CourseError
 from aurora_lab.emulator.client import client
@@ -31,146 +31,148 @@ from aurora_lab.emulator.runtime.environment import Audience, replace_environmen
 if TYPE_CHECKING:
     from rich.console import Console
 
-FAILURES = (RegionError, StateFileError, RuntimeUnavailableError, CourseError)
-"""Exceptions of lower layers whose messages are written for learners."""
+USER_FACING_ERRORS = (RegionError, StateFileError, RuntimeUnavailableError, CourseError)
+"""Exceptions from lower layers whose messages can be shown to users unchanged."""
 
-ROOM = 200 * 1024 * 1024
-"""Bytes that a home needs at least: the template, a cluster of two instances and their logs."""
+MIN_FREE_BYTES = 200 * 1024 * 1024
+"""Disk space for the template, a cluster of two instances, and their logs."""
 
 NOT_RUNNING = "The region is not running. Start it with `aurora-lab start`."
 
 
-def home(region: str | None = None) -> Home:
-    """The command's home, for one of the lab's AWS Regions. Raises CommandError if this user has no home folder."""
+def get_home(region: str | None = None) -> Home:
+    """Return the home, set to the given AWS Region. Raise CommandError if the user has no home folder."""
     try:
-        found = Home(default_home())
-        found.region = region or ""
-        return found
+        home = Home(default_home())
+        home.region = region or ""
+        return home
     except RuntimeError as error:
         raise CommandError(
             "This user has no home folder. Name a folder for the region with --home."
         ) from error
 
 
-def console(error: bool = False) -> Console:
-    from aurora_lab.cli.harmless import HarmlessConsole  # noqa: PLC0415 - `env` and `psql` do without rich
+def make_console(error: bool = False) -> Console:
+    from aurora_lab.cli.sanitize import SanitizingConsole  # noqa: PLC0415 - `env` and `psql` don't need rich
 
-    # Lines for a file or a pipe aren't cut to a screen's width.
-    terminal = (sys.stderr if error else sys.stdout).isatty()
-    return HarmlessConsole(stderr=error, highlight=False, soft_wrap=True, width=None if terminal else 200)
+    # Don't limit output for a file or a pipe to the screen's width.
+    is_terminal = (sys.stderr if error else sys.stdout).isatty()
+    return SanitizingConsole(
+        stderr=error, highlight=False, soft_wrap=True, width=None if is_terminal else 200
+    )
 
 
-def start(
+def start_region(
     home: Home, runtime: str, scale: float | None, launcher: client.Launcher | None = None
 ) -> RegionInfo:
-    """Start the region unless it runs, and show the progress. Raises RegionError, CommandError.
+    """Start the region unless it is running, and show progress. Raise RegionError or CommandError.
 
     A running region keeps its runtime, but gets the new `scale`. If an earlier release started it, its process is
-    replaced. `launcher` starts a new process.
+    replaced. `launcher` starts the new process.
     """
     clean_up_orphans()
     if not home.folder.is_dir():
-        require_home(home.folder)
+        require_writable_home(home.folder)
     if (region := client.inspect_running_region(home)) is None:
-        require_home(home.folder)
-        # With clusters, it starts even on a full disk: how else could they be deleted?
+        require_writable_home(home.folder)
+        # A home with clusters must start even on a full disk, so that they can be deleted.
         if not home.state.exists():
-            require_room(home.data)
-        pace = DEFAULT_SCALE if scale is None else scale
-        return _showing(
-            lambda progress: client.start_region(home, runtime, pace, progress, launcher=launcher)
+            require_free_space(home.data)
+        initial_scale = DEFAULT_SCALE if scale is None else scale
+        return _start_with_spinner(
+            lambda progress: client.start_region(home, runtime, initial_scale, progress, launcher=launcher)
         )
-    found = region.info
+    info = region.info
     if region.age is ReleaseAge.EARLIER:
         click.echo(region.upgrade_message, err=True)
-        found = _showing(lambda progress: client.upgrade_region(home, progress))
+        info = _start_with_spinner(lambda progress: client.upgrade_region(home, progress))
     else:
         click.echo(f"This region runs already: {home.folder}", err=True)
     if region.age is ReleaseAge.LATER:
         click.echo(client.LATER_RELEASE_MESSAGE, err=True)
-    if runtime not in ("auto", found.runtime):
-        say(
-            f"It runs with the {found.runtime} runtime. To change that, run `aurora-lab stop` first.",
+    if runtime not in ("auto", info.runtime):
+        print_message(
+            f"It runs with the {info.runtime} runtime. To change that, run `aurora-lab stop` first.",
             error=True,
         )
     if scale is not None:
         client.call_lab_api(home, "scale", {"scale": scale})
-    return found
+    return info
 
 
-def _showing(start: Callable[[client.ProgressCallback], RegionInfo]) -> RegionInfo:
-    """Start a region, and show the progress on a terminal."""
+def _start_with_spinner(start: Callable[[client.ProgressCallback], RegionInfo]) -> RegionInfo:
+    """Start a region, and show its progress if standard error is a terminal."""
     if not sys.stderr.isatty():
         return start(lambda _step: None)
-    with console(error=True).status("Starting the region …") as shown:
-        return start(lambda step: shown.update(f"Starting the region: {step} …"))
+    with make_console(error=True).status("Starting the region …") as spinner:
+        return start(lambda step: spinner.update(f"Starting the region: {step} …"))
 
 
-def info(home: Home) -> RegionInfo:
-    """The running region's addresses. Raises CommandError if none runs."""
-    if not home.folder.is_dir() or (found := client.find_running_region(home)) is None:
+def require_running_region(home: Home) -> RegionInfo:
+    """Return the running region's addresses. Raise CommandError if it isn't running."""
+    if not home.folder.is_dir() or (info := client.find_running_region(home)) is None:
         raise CommandError(NOT_RUNNING)
-    return found
+    return info
 
 
-def agree(question: str, change: str, yes: bool, details: Iterable[str] = ()) -> None:
-    """Ask a question, unless `yes`. Raises click.Abort after a no.
+def confirm(question: str, consequence: str, yes: bool, details: Iterable[str] = ()) -> None:
+    """Ask for confirmation unless `yes` is set. Raise click.Abort if the user declines.
 
-    Without a terminal, it raises CommandError with `change`, a sentence about what the command would do.
+    Without a terminal, raise CommandError with `consequence`, which says what the command would do.
     """
     if yes:
         return
     if not sys.stdin.isatty():
-        raise CommandError(f"{change} Run it with --yes if you mean it.")
+        raise CommandError(f"{consequence} Run it with --yes if you mean it.")
     for line in details:
         click.echo(line, err=True)
     click.confirm(question, abort=True, err=True)
 
 
-def lead_here(home: Home, found: RegionInfo, audience: Audience = Audience.NOTEBOOK) -> None:
-    """Set this process's environment for the region. Raises OSError.
+def set_region_environment(home: Home, info: RegionInfo, audience: Audience = Audience.NOTEBOOK) -> None:
+    """Point this process's environment at the region. Raise OSError on failure.
 
-    A Jupyter server takes `Audience.SHELL`, for its terminals: its kernels change the rest themselves.
+    A Jupyter server passes `Audience.SHELL` for its terminals. Its kernels make the remaining changes themselves.
     """
-    configure_shell_clients(home, found, os.environ)
+    configure_shell_clients(home, info, os.environ)
     replace_environment(
         os.environ,
         activation_change(
-            home, found, find_psql_folder(), os.environ, save_secrets=False, audience=audience
+            home, info, find_psql_folder(), os.environ, save_secrets=False, audience=audience
         ).apply(os.environ),
     )
 
 
-def require_home(folder: Path) -> None:
-    """Create the home's folder. Raises CommandError if it can't be written."""
+def require_writable_home(folder: Path) -> None:
+    """Create the home's folder. Raise CommandError if it isn't writable."""
     try:
         folder.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryFile(dir=folder) as probe:
             probe.write(b"aurora-lab" * 100)
             probe.flush()
     except OSError as error:
-        why = (error.strerror or "").lower()
+        reason = (error.strerror or "").lower()
         if error.errno in DISK_FULL_ERRNOS:
             raise CommandError(
                 f"The disk that holds {folder} is full. Free some space, "
                 "or choose another folder with --home."
             ) from error
         raise CommandError(
-            f"The region's folder {folder} cannot be written ({why}). Choose another with --home."
+            f"The region's folder {folder} cannot be written ({reason}). Choose another with --home."
         ) from error
 
 
-def require_room(folder: Path, free: Callable[[Path], int] | None = None) -> None:
-    """Raises CommandError if the disk has no room for a small cluster."""
-    at = existing(folder)
-    left = free(at) if free else shutil.disk_usage(at).free
-    if left < ROOM:
+def require_free_space(folder: Path, get_free_bytes: Callable[[Path], int] | None = None) -> None:
+    """Raise CommandError if the disk has too little space for a small cluster."""
+    directory = nearest_existing_dir(folder)
+    free_bytes = get_free_bytes(directory) if get_free_bytes else shutil.disk_usage(directory).free
+    if free_bytes < MIN_FREE_BYTES:
         raise CommandError(
-            f"The disk that holds {folder} is full: {left // 2**20} MB are left, and a small cluster needs "
-            f"{ROOM // 2**20} MB. Free some space, or choose another folder with --home."
+            f"The disk that holds {folder} is full: {free_bytes // 2**20} MB are left, and a small cluster needs "
+            f"{MIN_FREE_BYTES // 2**20} MB. Free some space, or choose another folder with --home."
         )
 
 
-def existing(folder: Path) -> Path:
-    """The folder itself, or the nearest one above it that exists."""
+def nearest_existing_dir(folder: Path) -> Path:
+    """Return `folder` if it exists, or else its nearest existing parent."""
     return next(path for path in (folder, *folder.parents) if path.is_dir())

@@ -1,4 +1,4 @@
-"""`drill`: breaks a cluster while somebody's own program writes to it."""
+"""`aurora-lab drill`: injects faults into a cluster while the user's program writes to it."""
 
 from __future__ import annotations
 
@@ -15,57 +15,57 @@ import click
 
 from aurora_lab.cli import context
 from aurora_lab.cli.encoding import json_needs_ascii
-from aurora_lab.cli.failure import CommandError
+from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.options import home_option
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.runtime.environment import isolated_environment
 from aurora_lab.testing.cluster import (
-    KINDS,
+    CLUSTER_CLASSES,
     MYSQL,
     POSTGRESQL,
-    SIGN_IN,
+    SIGN_IN_METHODS,
     ProgramCluster,
-    known_cluster,
-    own_cluster,
+    open_existing_cluster,
+    temporary_cluster,
 )
+from aurora_lab.testing.connection_env import VARIABLE_HELP, build_program_environment
 from aurora_lab.testing.drill import report
 from aurora_lab.testing.drill.findings import Limits, Outcome
 from aurora_lab.testing.drill.incidents import INCIDENTS
-from aurora_lab.testing.drill.program import Program
+from aurora_lab.testing.drill.program import ProgramUnderTest
 from aurora_lab.testing.drill.run import Drill, DrillError
-from aurora_lab.testing.names import found_by_name
-from aurora_lab.testing.settings import FOR_PEOPLE, environment
+from aurora_lab.testing.name_resolution import resolvable_endpoints
 
-NAMES = tuple(incident.name for incident in INCIDENTS)
-READERS, DATABASE = 2, "app"
-STRIKES = 5
+INCIDENT_NAMES = tuple(incident.name for incident in INCIDENTS)
+READER_COUNT, DATABASE = 2, "app"
+DEFAULT_STRIKES = 5
 NOT_REACHED = "the drill ended before it got that far"
-PARAMETERS = {POSTGRESQL: {"rds.logical_replication": "1"}, MYSQL: {"performance_schema": "1"}}
-"""What a blue/green deployment needs, and what counts the statements and errors of MySQL."""
-VARIABLES = "\n".join(f"{name:<24}{what}" for name, what in FOR_PEOPLE)
-HELP = f"""Break an Aurora cluster while your own program writes to it, and see how it takes that.
+CLUSTER_PARAMETERS = {POSTGRESQL: {"rds.logical_replication": "1"}, MYSQL: {"performance_schema": "1"}}
+"""Blue/green deployments need logical replication. MySQL's performance schema counts statements and errors."""
+VARIABLES_HELP = "\n".join(f"{name:<24}{what}" for name, what in VARIABLE_HELP)
+HELP = f"""Inject faults into an Aurora cluster while your own program writes to it, and check how it recovers.
 
 aurora-lab drill -- python worker.py
 
-COMMAND is any program that keeps on writing to a database, in any language. It gets a new cluster, with a writer and
-two readers, and finds it in the variables that it would have on AWS:
+COMMAND is any program that keeps writing to a database, in any language. It gets a new cluster, with a writer and
+two readers, and the same environment variables that it would have on AWS:
 
 \b
-{VARIABLES}
+{VARIABLES_HELP}
 
-Then the writer fails over, crashes, or vanishes; DNS keeps its old answers; and so on (--list). After each incident,
-the drill looks at what the database has stored, and whether the program still writes to each table and reads from each
-table that it used all the time before. If the program ended or hangs, it is started again. What one strike hits is a
-matter of luck, so an incident that the program survives happens again (--strikes). Unless that's 1, it happens up to
-20 more times while fewer and fewer of the program's connections write: a worker that has ended hides behind the others.
+Then the writer fails over, crashes, or vanishes; DNS returns stale answers; and so on (--list). After each incident,
+the drill checks what the database has stored, and whether the program still writes to each table and reads from each
+table that it used continuously before. A program that exits or hangs is restarted. The effect of a single fault is a
+matter of luck, so an incident that the program survives is repeated (--strikes). Unless that's 1, it is repeated up to
+20 more times while the number of writing connections keeps falling, because other workers can mask one that died.
 
-If it also prints a line for each row that it believes to be stored, with the table and the row's key, the drill finds
-those that got lost:
+If the program prints a line with the table and key of each row that it believes is committed, the drill also finds
+lost rows:
 
 \b
 confirmed orders 4711
 
-Where it can't tell, for example because a table has no key, it says "not checked".
+If a check isn't possible, for example because a table has no key, the report says "not checked".
 
 The exit code is 0 if all went well, and 1 if an incident shows a mistake, or the drill couldn't finish one. For CI, see
 --gap, --lost, --json and --junit.
@@ -79,11 +79,18 @@ The exit code is 0 if all went well, and 1 if an incident shows a mistake, or th
     context_settings={"allow_interspersed_args": False, "max_content_width": 120},
 )
 @click.argument("command", nargs=-1, type=click.UNPROCESSED)
-@click.option("--only", multiple=True, type=click.Choice(NAMES), help="Only this incident. May be repeated.")
-@click.option("--list", "listed", is_flag=True, help="List the incidents, and stop.")
-@click.option("--seed", type=click.IntRange(0), help="Repeat a drill: the same order, the same moments.")
 @click.option(
-    "--engine", type=click.Choice(list(KINDS)), help=f"The new cluster's engine.  [default: {POSTGRESQL}]"
+    "--only",
+    multiple=True,
+    type=click.Choice(INCIDENT_NAMES),
+    help="Run only this incident. May be repeated.",
+)
+@click.option("--list", "listed", is_flag=True, help="List the incidents and exit.")
+@click.option("--seed", type=click.IntRange(0), help="Repeat a drill with the same order and timing.")
+@click.option(
+    "--engine",
+    type=click.Choice(list(CLUSTER_CLASSES)),
+    help=f"The new cluster's engine.  [default: {POSTGRESQL}]",
 )
 @click.option(
     "--cluster",
@@ -91,24 +98,24 @@ The exit code is 0 if all went well, and 1 if an incident shows a mistake, or th
 )
 @click.option(
     "--sign-in",
-    type=click.Choice(SIGN_IN),
-    default=SIGN_IN[0],
+    type=click.Choice(SIGN_IN_METHODS),
+    default=SIGN_IN_METHODS[0],
     show_default=True,
-    help="What the program gets: a password, the ARN of a secret that has it, or nothing, since it makes tokens.",
+    help="How the program authenticates: with a password, a secret's ARN, or IAM tokens that it generates.",
 )
 @click.option(
     "--gap",
     type=click.FloatRange(0),
     default=Limits.gap,
     show_default=True,
-    help="How many seconds the program may take to write again, once the database can, beyond its usual pauses.",
+    help="Seconds that the program may take to write again after the database recovers, beyond its usual pauses.",
 )
 @click.option(
     "--strikes",
     type=click.IntRange(1),
-    default=STRIKES,
+    default=DEFAULT_STRIKES,
     show_default=True,
-    help="How often the program has to survive each incident. Those that change the cluster happen once.",
+    help="How many times the program must survive each incident. Incidents that change the cluster run once.",
 )
 @click.option("--lost", type=click.IntRange(0), default=0, help="How many confirmed rows may be missing.")
 @click.option(
@@ -118,7 +125,7 @@ The exit code is 0 if all went well, and 1 if an incident shows a mistake, or th
     help="How many transactions may be stored twice.",
 )
 @click.option(
-    "--restart", is_flag=True, help="Start the program again when it ends, as systemd or Kubernetes would."
+    "--restart", is_flag=True, help="Restart the program when it exits, as systemd or Kubernetes would."
 )
 @click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
 @click.option(
@@ -127,7 +134,7 @@ The exit code is 0 if all went well, and 1 if an incident shows a mistake, or th
 @click.option(
     "--log",
     type=click.Path(path_type=Path, dir_okay=False, writable=True),
-    help="Write what the program prints.",
+    help="Write the program's output to this file.",
 )
 @home_option
 def drill_command(
@@ -150,13 +157,13 @@ def drill_command(
 ) -> None:
     if listed:
         for incident in INCIDENTS:
-            click.echo(f"{incident.name:{max(map(len, NAMES))}}  {incident.what}")
+            click.echo(f"{incident.name:{max(map(len, INCIDENT_NAMES))}}  {incident.description}")
         return
     if not command:
         raise click.UsageError(
             "Which program? Put its command after --, as in: aurora-lab drill -- python worker.py"
         )
-    if cluster and sign_in != SIGN_IN[0]:
+    if cluster and sign_in != SIGN_IN_METHODS[0]:
         raise click.UsageError("--sign-in is for a new cluster; --cluster has the sign-in that you gave it.")
     if cluster and engine:
         raise click.UsageError("--engine is for a new cluster; --cluster has the engine that you gave it.")
@@ -166,76 +173,93 @@ def drill_command(
         raise CommandError(f"There is no program {command[0]!r} here.")
     seed = random.SystemRandom().randrange(1 << 16) if seed is None else seed
     limits = Limits(gap, lost, twice)
-    chosen = [incident for incident in INCIDENTS if not only or incident.name in only]
-    done: list[Outcome] = []
+    incidents = [incident for incident in INCIDENTS if not only or incident.name in only]
+    finished: list[Outcome] = []
 
-    def so_far() -> list[Outcome]:
-        seen = {outcome.incident for outcome in done}
-        rest = [each for each in chosen if each.name not in seen]
+    def all_outcomes() -> list[Outcome]:
+        finished_names = {outcome.incident for outcome in finished}
+        remaining = [incident for incident in incidents if incident.name not in finished_names]
         return [
-            *done,
-            *(Outcome(each.name, each.what, skipped=NOT_REACHED, went_wrong=True) for each in rest),
+            *finished,
+            *(
+                Outcome(incident.name, incident.description, skipped=NOT_REACHED, went_wrong=True)
+                for incident in remaining
+            ),
         ]
 
-    def keep(outcome: Outcome) -> None:
-        done.append(outcome)
+    def record_outcome(outcome: Outcome) -> None:
+        finished.append(outcome)
         if junit:
-            junit.write_bytes(report.as_junit(so_far(), seed))
+            junit.write_bytes(report.build_junit_report(all_outcomes(), seed))
 
-    users = dict(os.environ)
+    user_environ = dict(os.environ)
     try:
-        with isolated_environment(), context.console(error=True).status("starting a region") as status:
-            place = _known(cluster, users) if cluster else _new(engine or POSTGRESQL, sign_in, status.update)
-            with place as found, log.open("w", encoding="utf-8") if log else nullcontext() as printed:
-                variables = environment(found, users)
-                with found_by_name(found.addresses(), variables) as way:
+        with isolated_environment(), context.make_console(error=True).status("starting a region") as status:
+            cluster_context = (
+                _existing_cluster(cluster, user_environ)
+                if cluster
+                else _temporary_cluster(engine or POSTGRESQL, sign_in, status.update)
+            )
+            with (
+                cluster_context as target,
+                log.open("w", encoding="utf-8") if log else nullcontext() as log_file,
+            ):
+                variables = build_program_environment(target, user_environ)
+                with resolvable_endpoints(target.endpoint_addresses(), variables) as resolver:
                     Drill(
-                        found,
-                        Program(command, variables, way, printed),
+                        target,
+                        ProgramUnderTest(command, variables, resolver, log_file),
                         limits,
                         seed,
                         status.update,
-                        left_out=_left_out(found, only) if cluster else {},
-                        restarts=restart,
-                        strikes=strikes,
-                        reads=True,
-                    ).run(chosen, keep=keep)
+                        skip_reasons=_incidents_to_skip(target, only) if cluster else {},
+                        restart_on_exit=restart,
+                        repeats=strikes,
+                        check_reads=True,
+                    ).run(incidents, on_outcome=record_outcome)
     except DrillError as error:
         raise CommandError(str(error)) from error
     finally:
-        if done:
+        if finished:
             with suppress(OSError):  # the terminal may be closed
-                _show(so_far(), seed, as_json=as_json)
-    sys.exit(0 if all(outcome.passed for outcome in done) else 1)
+                _print_report(all_outcomes(), seed, as_json=as_json)
+    sys.exit(0 if all(outcome.passed for outcome in finished) else 1)
 
 
-def _show(outcomes: Sequence[Outcome], seed: int, *, as_json: bool) -> None:
+def _print_report(outcomes: Sequence[Outcome], seed: int, *, as_json: bool) -> None:
     if as_json:
-        click.echo(json.dumps(report.as_data(outcomes, seed), indent=1, ensure_ascii=json_needs_ascii()))
+        click.echo(
+            json.dumps(report.build_json_report(outcomes, seed), indent=1, ensure_ascii=json_needs_ascii())
+        )
     else:
-        report.show(outcomes, context.console())
+        report.print_report(outcomes, context.make_console())
         click.echo(f"\nTo repeat this drill: --seed {seed}")
 
 
-def _new(
+def _temporary_cluster(
     engine: str, sign_in: str, progress: Callable[[str], None]
 ) -> AbstractContextManager[ProgramCluster]:
-    asked = {"engine": engine, "database": DATABASE, "sign_in": sign_in, "parameters": PARAMETERS[engine]}
-    return own_cluster("drill", READERS, progress, **asked)
+    options = {
+        "engine": engine,
+        "database": DATABASE,
+        "sign_in": sign_in,
+        "parameters": CLUSTER_PARAMETERS[engine],
+    }
+    return temporary_cluster("drill", READER_COUNT, progress, **options)
 
 
 @contextmanager
-def _known(name: str, environ: Mapping[str, str]) -> Iterator[ProgramCluster]:
-    home = context.home()
-    context.info(home)
-    yield known_cluster(home, name, environ)
+def _existing_cluster(name: str, environ: Mapping[str, str]) -> Iterator[ProgramCluster]:
+    home = context.get_home()
+    context.require_running_region(home)
+    yield open_existing_cluster(home, name, environ)
 
 
-def _left_out(cluster: ProgramCluster, only: Sequence[str]) -> dict[str, str]:
-    """Incidents that would harm somebody's own region, with the reasons."""
-    changes = "it would change your cluster for good: name it with --only"
-    found = {each.name: changes for each in INCIDENTS if each.stays}
+def _incidents_to_skip(cluster: ProgramCluster, only: Sequence[str]) -> dict[str, str]:
+    """Return the incidents that would harm the user's own region, each with the reason."""
+    permanent_reason = "it would change your cluster for good: name it with --only"
+    reasons = {incident.name: permanent_reason for incident in INCIDENTS if incident.is_permanent}
     if len(client.region_status(cluster.home)["clusters"]) > 1:
-        spread = "it would hit the other clusters of your region, too: name it with --only"
-        found |= {each.name: spread for each in INCIDENTS if each.spreads}
-    return {name: reason for name, reason in found.items() if name not in only}
+        region_wide_reason = "it would hit the other clusters of your region, too: name it with --only"
+        reasons |= {incident.name: region_wide_reason for incident in INCIDENTS if incident.is_region_wide}
+    return {name: reason for name, reason in reasons.items() if name not in only}

@@ -1,4 +1,4 @@
-"""Output on a terminal whose encoding lacks some of the lab's symbols, such as ISO 8859-1."""
+"""Transliterates output for terminals whose encoding, such as ISO 8859-1, lacks some symbols."""
 
 from __future__ import annotations
 
@@ -7,8 +7,8 @@ import io
 import sys
 import unicodedata
 
-HANDLER = "aurora-lab-transliterate"
-SIMILAR = {
+ERROR_HANDLER_NAME = "aurora-lab-transliterate"
+SYMBOLS_BY_ASCII = {
     "+": "✓✔",
     "x": "✗✘×",
     "o": "○◌",
@@ -29,20 +29,20 @@ SIMILAR = {
     ">=": "≥",
     "!": "⚠",
 }
-"""ASCII for each symbol; one character where possible, so that tables stay aligned."""
-_ASCII = {symbol: plain for plain, symbols in SIMILAR.items() for symbol in symbols}
+"""ASCII replacements and the symbols they stand for. Most are one character, so tables stay aligned."""
+_ASCII_BY_SYMBOL = {symbol: plain for plain, symbols in SYMBOLS_BY_ASCII.items() for symbol in symbols}
 
 
-def never_fail_to_print() -> None:
-    """Make standard output and standard error replace what they can't encode."""
-    codecs.register_error(HANDLER, _transliterate)
+def enable_transliteration() -> None:
+    """Make standard output and standard error replace characters that they can't encode."""
+    codecs.register_error(ERROR_HANDLER_NAME, _transliterate)
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper) and codecs.lookup(stream.encoding).name != "utf-8":
-            stream.reconfigure(errors=HANDLER)
+            stream.reconfigure(errors=ERROR_HANDLER_NAME)
 
 
 def json_needs_ascii() -> bool:
-    """Whether JSON for standard output has to escape characters: a replacement would change the data."""
+    """Return whether JSON output must escape non-ASCII characters. Transliteration would change the data."""
     return codecs.lookup(getattr(sys.stdout, "encoding", None) or "utf-8").name != "utf-8"
 
 
@@ -50,9 +50,10 @@ def _transliterate(error: UnicodeError) -> tuple[str | bytes, int]:
     if not isinstance(error, UnicodeEncodeError):
         raise error
     character = error.object[error.start]
-    if "\udc80" <= character <= "\udcff":  # a byte of a file's name
+    if "\udc80" <= character <= "\udcff":  # an undecodable byte of a file name (surrogateescape)
         return bytes([ord(character) - 0xDC00]), error.start + 1
     plain = (
-        _ASCII.get(character) or unicodedata.normalize("NFKD", character).encode("ascii", "ignore").decode()
+        _ASCII_BY_SYMBOL.get(character)
+        or unicodedata.normalize("NFKD", character).encode("ascii", "ignore").decode()
     )
     return plain or "?", error.start + 1

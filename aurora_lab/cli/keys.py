@@ -1,4 +1,4 @@
-"""Single keys from a terminal, without Enter."""
+"""Reads single key presses from a terminal, without waiting for Enter."""
 
 from __future__ import annotations
 
@@ -10,49 +10,49 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 ReadKey = Callable[[float], str]
-"""Waits up to this many seconds for a key; returns the key, or an empty string."""
+"""Waits up to the given seconds, and returns the pressed key or an empty string."""
 
 
 class EndOfInputError(Exception):
-    """The terminal is gone."""
+    """The terminal was closed."""
 
 
 @contextmanager
-def single_keys() -> Iterator[ReadKey]:
-    """Read keys as they are pressed. Ctrl-C still interrupts, and the terminal is restored afterwards."""
+def key_reader() -> Iterator[ReadKey]:
+    """Yield a function that reads one key press. Ctrl-C still interrupts. Restore the terminal on exit."""
     if sys.platform == "win32":
-        yield _windows_key
+        yield _read_windows_key
         return
     import termios  # noqa: PLC0415 - not on Windows
     import tty  # noqa: PLC0415
 
-    terminal = sys.stdin.fileno()
-    before = termios.tcgetattr(terminal)
-    tty.setcbreak(terminal)
+    fd = sys.stdin.fileno()
+    saved_attributes = termios.tcgetattr(fd)
+    tty.setcbreak(fd)
     try:
-        yield _unix_key
+        yield _read_unix_key
     finally:
-        termios.tcsetattr(terminal, termios.TCSADRAIN, before)
+        termios.tcsetattr(fd, termios.TCSADRAIN, saved_attributes)
 
 
-def _unix_key(seconds: float) -> str:
-    terminal = sys.stdin.fileno()
-    ready, _, _ = select.select([terminal], [], [], seconds)
+def _read_unix_key(timeout: float) -> str:
+    fd = sys.stdin.fileno()
+    ready, _, _ = select.select([fd], [], [], timeout)
     if not ready:
         return ""
     try:
-        typed = os.read(terminal, 1)
+        byte = os.read(fd, 1)
     except OSError as error:
         raise EndOfInputError from error
-    if not typed:
+    if not byte:
         raise EndOfInputError
-    return typed.decode(errors="ignore")
+    return byte.decode(errors="ignore")
 
 
-def _windows_key(seconds: float) -> str:
+def _read_windows_key(timeout: float) -> str:
     import msvcrt  # noqa: PLC0415 - Windows only
 
-    deadline = time.monotonic() + seconds
+    deadline = time.monotonic() + timeout
     while time.monotonic() < deadline:
         if msvcrt.kbhit():  # type: ignore[attr-defined,unused-ignore]
             return str(msvcrt.getwch())  # type: ignore[attr-defined,unused-ignore]

@@ -1,4 +1,4 @@
-"""The `aurora-lab` command: its subcommands, and how failures are reported."""
+"""The `aurora-lab` command group: loads subcommands lazily and reports their errors."""
 
 from __future__ import annotations
 
@@ -11,15 +11,16 @@ from typing import Any, NoReturn
 
 import click
 
-from aurora_lab.cli import small_install, typed
-from aurora_lab.cli.encoding import never_fail_to_print
-from aurora_lab.cli.failure import CommandError, interruptible, keep_traceback, sentence_for
+from aurora_lab.cli import invocation, small_install
+from aurora_lab.cli.encoding import enable_transliteration
+from aurora_lab.cli.errors import CommandError, explain_os_error, log_traceback
 from aurora_lab.cli.options import home_option
+from aurora_lab.cli.signals import handle_signals
 from aurora_lab.emulator.runtime.environment import isolated_environment
 
 COMMANDS = {
     "open": (
-        "aurora_lab.cli.learning.opening",
+        "aurora_lab.cli.learning.open",
         "Start the region and open the lessons in JupyterLab (also: aurora-lab alone).",
     ),
     "start": ("aurora_lab.cli.region.control", "Start the region."),
@@ -29,7 +30,7 @@ COMMANDS = {
         "Show clusters, instances, roles, lag, endpoints, memory and the lab clock.",
     ),
     "map": (
-        "aurora_lab.cli.region.tables",
+        "aurora_lab.cli.region.status_tables",
         "Show the live map: who writes, where endpoints lead, storage nodes, events.",
     ),
     "events": ("aurora_lab.cli.region.control", "List what happened to clusters and instances lately."),
@@ -39,7 +40,7 @@ COMMANDS = {
     ),
     "lag": ("aurora_lab.cli.region.faults", "Show or set how far readers are behind their writer."),
     "bill": (
-        "aurora_lab.cli.region.billing",
+        "aurora_lab.cli.region.bill",
         "Price what a cluster has done, or a plan: Standard, I/O-Optimized, RDS and DSQL.",
     ),
     "logs": ("aurora_lab.cli.region.logs", "Show the region's log, or the log of an instance's server."),
@@ -55,24 +56,24 @@ COMMANDS = {
     ),
     "doctor": ("aurora_lab.cli.region.doctor", "Say what this machine has and lacks, and what to do."),
     "watch": (
-        "aurora_lab.cli.learning.watching",
+        "aurora_lab.cli.learning.watch",
         "Check a lesson at each save, with keys for hints, solutions and more.",
     ),
-    "progress": ("aurora_lab.cli.learning.progressing", "Show what is done of each lesson."),
+    "progress": ("aurora_lab.cli.learning.progress", "Show what is done of each lesson."),
     "points": (
         "aurora_lab.cli.learning.points",
         "Would this get the points? Run your notebook as a grader would.",
     ),
     "review": (
-        "aurora_lab.cli.learning.progressing",
+        "aurora_lab.cli.learning.progress",
         "Answer the questions that come back: a few at a time, two minutes.",
     ),
     "shift": (
-        "aurora_lab.cli.learning.shifting",
+        "aurora_lab.cli.learning.shift",
         "Spend a night on call: five incidents that nobody has seen, and no hints.",
     ),
     "class": (
-        "aurora_lab.cli.teaching.classing",
+        "aurora_lab.cli.teaching.classroom",
         "For instructors: where everybody in a workshop is, and who is stuck.",
     ),
     "facts": (
@@ -84,34 +85,34 @@ COMMANDS = {
         "List what of AWS's API is not here, or what becomes of an action's members.",
     ),
     "reset": (
-        "aurora_lab.cli.learning.resetting",
+        "aurora_lab.cli.learning.reset",
         "Start afresh: the whole region, or one lesson. Nothing is deleted.",
     ),
     "checkpoint": (
-        "aurora_lab.cli.learning.resetting",
+        "aurora_lab.cli.learning.reset",
         "Bring the region and your notebook to the start of a lesson.",
     ),
     "serve": (
-        "aurora_lab.cli.teaching.serving",
+        "aurora_lab.cli.teaching.serve",
         "Serve one learner's region and JupyterLab, for a container or a JupyterHub.",
     ),
     "build": (
-        "aurora_lab.cli.teaching.building",
+        "aurora_lab.cli.teaching.build",
         "Build the lessons' notebooks from their sources (for those who write them).",
     ),
     "notes": (
-        "aurora_lab.cli.teaching.building",
+        "aurora_lab.cli.teaching.build",
         "Print the instructor's notes of a lesson: timing, answers, known mistakes.",
     ),
     "handout": (
-        "aurora_lab.cli.teaching.building",
+        "aurora_lab.cli.teaching.build",
         "Copy the course without its solutions, for a class that is graded.",
     ),
     "aws": (
         "aurora_lab.cli.region.aws",
         "Use a real AWS account for optional cells: look at it, see prices, remove everything.",
     ),
-    "grade": ("aurora_lab.cli.teaching.grading", "Grade notebooks, each in a fresh region and kept apart."),
+    "grade": ("aurora_lab.cli.teaching.grade", "Grade notebooks, each in a fresh region and kept apart."),
     "drill": (
         "aurora_lab.cli.drill",
         "Break a cluster while your own program writes to it, and see how it takes that.",
@@ -127,31 +128,31 @@ COMMANDS = {
 }
 """Name, module in this folder, and one line of help. A module is imported when its command is used."""
 
-ISOLATED = frozenset({"bench", "bill", "build", "grade", "points", "torture"})
-"""Commands that call a region from their own process, and start no program of the user's."""
+ISOLATED_COMMANDS = frozenset({"bench", "bill", "build", "grade", "points", "torture"})
+"""Commands that run in an isolated environment. They call a region in-process and start no user program."""
 
-COMPLETION = "_AURORA_LAB_COMPLETE"
-"""Set by a shell that asks how to complete a line."""
+COMPLETION_VARIABLE = "_AURORA_LAB_COMPLETE"
+"""The environment variable that a shell sets to request tab completion."""
 
 
-class AuroraLab(click.Group):
-    """The group of commands; without a command it opens the lessons."""
+class AuroraLabGroup(click.Group):
+    """The command group. Without a subcommand, it runs `open`."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:  # noqa: ARG002 - as click calls it
-        return [name for name in COMMANDS if not self._lacks(name)]
+        return [name for name in COMMANDS if not self._is_unavailable(name)]
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:  # noqa: ARG002
         if cmd_name not in COMMANDS:
             return None
-        if self._lacks(cmd_name):
-            raise CommandError(small_install.advice())
+        if self._is_unavailable(cmd_name):
+            raise CommandError(small_install.course_missing_message())
         module = importlib.import_module(COMMANDS[cmd_name][0])
         command = getattr(module, f"{cmd_name}_command")
         assert isinstance(command, click.Command)
         return command
 
     def format_help_text(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        if small_install.is_small():
+        if small_install.is_small_install():
             formatter.write_paragraph()
             with formatter.indentation():
                 formatter.write_text(small_install.HELP)
@@ -163,8 +164,8 @@ class AuroraLab(click.Group):
             formatter.write_dl([(name, COMMANDS[name][1]) for name in self.list_commands(ctx)])
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Let `aurora-lab`, `aurora-lab --no-browser` and `aurora-lab 05` mean `aurora-lab open …`."""
-        if not ctx.resilient_parsing and self._means_open(args):
+        """Treat `aurora-lab`, `aurora-lab --no-browser` and `aurora-lab 05` as `aurora-lab open …`."""
+        if not ctx.resilient_parsing and self._defaults_to_open(args):
             args = ["open", *args]
         return super().parse_args(ctx, args)
 
@@ -172,22 +173,29 @@ class AuroraLab(click.Group):
         self,
         args: Sequence[str] | None = None,
         prog_name: str | None = None,
-        complete_var: str | None = COMPLETION,
+        complete_var: str | None = COMPLETION_VARIABLE,
         standalone_mode: bool = True,
         **extra: Any,
     ) -> Any:
-        """Like click's, but prints one sentence for a failure, with exit code 1 unless the failure has another."""
-        never_fail_to_print()
-        if prog_name is None:  # looked up now: a command may change the environment that it is read from
-            prog_name = typed.NAME if COMPLETION in os.environ else typed.program(os.environ, sys.argv[0])
+        """Run the command, and print a failure as a short message instead of a traceback.
+
+        The exit code of a failure is 1, unless the exception has its own.
+        """
+        enable_transliteration()
+        if prog_name is None:  # resolve it now, because a command may change the environment
+            prog_name = (
+                invocation.PROGRAM_NAME
+                if COMPLETION_VARIABLE in os.environ
+                else invocation.detect_invocation(os.environ, sys.argv[0])
+            )
         run: Callable[..., Any] = partial(
             super().main, args, prog_name, complete_var, standalone_mode=False, **extra
         )
         if not standalone_mode:
             return run()
-        fail = partial(_fail, prog_name)
+        fail = partial(_exit_with_error, prog_name)
         try:
-            with interruptible():
+            with handle_signals():
                 result = run()
         except (click.Abort, KeyboardInterrupt):
             sys.exit(130)
@@ -197,62 +205,64 @@ class AuroraLab(click.Group):
         except click.ClickException as error:
             fail(error.format_message(), error.exit_code)
         except Exception as error:
-            fail(_explain(error))
+            fail(_format_error(error))
         sys.exit(result if isinstance(result, int) else 0)
 
-    def _lacks(self, command: str) -> bool:
-        return command in small_install.COURSE and small_install.is_small()
+    def _is_unavailable(self, command: str) -> bool:
+        return command in small_install.COURSE_COMMANDS and small_install.is_small_install()
 
-    def _means_open(self, args: list[str]) -> bool:
-        """Whether no command is named: only options of `open`, or a lesson's number."""
+    def _defaults_to_open(self, args: list[str]) -> bool:
+        """Return whether `args` has no subcommand, only options of `open` or a lesson number."""
         if "--help" in args or "--version" in args:
             return False
-        valued = {"--home", "--runtime", "--scale", "--port", "--workspace"}
-        words = iter(args)
-        for word in words:
-            if word in valued:
-                next(words, None)
-            elif not word.startswith("-"):
-                return word[0].isdecimal()
+        options_with_value = {"--home", "--runtime", "--scale", "--port", "--workspace"}
+        remaining = iter(args)
+        for arg in remaining:
+            if arg in options_with_value:
+                next(remaining, None)
+            elif not arg.startswith("-"):
+                return arg[0].isdecimal()
         return True
 
 
-def _explain(error: Exception) -> str:
-    """The sentence for any exception."""
-    from aurora_lab.cli.context import FAILURES  # noqa: PLC0415 - not needed when all goes well
+def _format_error(error: Exception) -> str:
+    """Return the message for any exception. Log the traceback of an unexpected one."""
+    from aurora_lab.cli.context import USER_FACING_ERRORS  # noqa: PLC0415 - only needed after an error
     from aurora_lab.course.places import CourseError  # noqa: PLC0415
 
-    if small_install.is_small() and isinstance(error, (CourseError, ModuleNotFoundError)):
-        return small_install.advice()
-    if isinstance(error, FAILURES):
+    if small_install.is_small_install() and isinstance(error, (CourseError, ModuleNotFoundError)):
+        return small_install.course_missing_message()
+    if isinstance(error, USER_FACING_ERRORS):
         return str(error)
-    if isinstance(error, OSError) and (sentence := sentence_for(error)):
-        return sentence
-    log = keep_traceback(error)
-    what = " ".join(str(error).split()) or "no message"
+    if isinstance(error, OSError) and (message := explain_os_error(error)):
+        return message
+    log_path = log_traceback(error)
+    detail = " ".join(str(error).split()) or "no message"
     return (
-        f"Something went wrong that aurora-lab did not expect ({type(error).__name__}: {what}). "
-        f"The details are in {log}. Please report it, with that file."
+        f"Something went wrong that aurora-lab did not expect ({type(error).__name__}: {detail}). "
+        f"The details are in {log_path}. Please report it, with that file."
     )
 
 
-def _fail(prog_name: str, sentence: str, code: int = 1) -> NoReturn:
-    from aurora_lab.cli.harmless import harmless  # noqa: PLC0415 - not needed when all goes well
+def _exit_with_error(prog_name: str, message: str, code: int = 1) -> NoReturn:
+    from aurora_lab.cli.sanitize import escape_controls  # noqa: PLC0415 - only needed after an error
 
-    click.echo(f"aurora-lab: {harmless(typed.with_program(sentence, prog_name))}", err=True)
+    click.echo(
+        f"aurora-lab: {escape_controls(invocation.replace_program_name(message, prog_name))}", err=True
+    )
     sys.exit(code)
 
 
-def _show_version(ctx: click.Context, _parameter: click.Parameter, wanted: bool) -> None:
-    """Like click's, but reads the package's source only if the version is asked for."""
-    if wanted and not ctx.resilient_parsing:
+def _show_version(ctx: click.Context, _parameter: click.Parameter, requested: bool) -> None:
+    """Print the version. Unlike `click.version_option`, read the package's source only on request."""
+    if requested and not ctx.resilient_parsing:
         from aurora_lab.emulator.controlplane.release import release_version  # noqa: PLC0415
 
         click.echo(f"aurora-lab, version {release_version()}")
         ctx.exit()
 
 
-@click.command(cls=AuroraLab, context_settings={"help_option_names": ["-h", "--help"]})
+@click.command(cls=AuroraLabGroup, context_settings={"help_option_names": ["-h", "--help"]})
 @click.option(
     "--version",
     is_flag=True,
@@ -265,11 +275,11 @@ def _show_version(ctx: click.Context, _parameter: click.Parameter, wanted: bool)
 def main() -> None:
     """Learn Amazon Aurora by experiment, on a local Aurora region.
 
-    Without a command, aurora-lab starts the region and opens the lessons in JupyterLab. `aurora-lab open --help`
-    says how to choose a port, a folder or no browser.
+    Without a command, aurora-lab starts the region and opens the lessons in JupyterLab. See `aurora-lab open --help`
+    to choose a port or a folder, or to run without a browser.
     """
     context = click.get_current_context()
-    if context.invoked_subcommand in ISOLATED:
+    if context.invoked_subcommand in ISOLATED_COMMANDS:
         context.with_resource(isolated_environment())
 
 

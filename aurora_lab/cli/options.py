@@ -16,53 +16,55 @@ F = TypeVar("F", bound=Callable[..., Any])
 RUNTIMES = ("auto", "embedded", "containers")
 
 
-def _choose_home(_ctx: click.Context, _parameter: click.Parameter, value: Path | None) -> None:
+def _set_home(_ctx: click.Context, _parameter: click.Parameter, value: Path | None) -> None:
     """Set the home in this process's environment, so that its children use it, too."""
     if value is not None:
         os.environ["AURORA_LAB_HOME"] = str(value.expanduser().absolute())
 
 
-def _check_scale(_ctx: click.Context, _parameter: click.Parameter, value: float | None) -> float | None:
+def _validate_scale(_ctx: click.Context, _parameter: click.Parameter, value: float | None) -> float | None:
     if value is not None and not (math.isfinite(value) and MIN_SCALE <= value <= MAX_SCALE):
         raise click.BadParameter(f"it must be a number from {MIN_SCALE:g} to {MAX_SCALE:g}.")
     return value
 
 
 def home_option(command: F) -> F:
-    """`--home DIR`: which region a command is about."""
+    """Add `--home DIR`, which selects the region's home."""
     return click.option(
         "--home",
         type=click.Path(path_type=Path),
-        callback=_choose_home,
+        callback=_set_home,
         expose_value=False,
         help="The region's folder (default: $AURORA_LAB_HOME, or your user's data folder).",
     )(command)
 
 
-def one_region_option(command: F) -> F:
-    """`--region NAME`: which of the lab's AWS Regions a command is about."""
-    return click.option("--region", help="Another AWS Region of the lab, as eu-west-1.")(command)
+def aws_region_option(command: F) -> F:
+    """Add `--region NAME`, which selects one of the lab's AWS Regions."""
+    return click.option("--region", help="Use another of the lab's AWS Regions, such as eu-west-1.")(command)
 
 
-def region_options(command: F) -> F:
-    """`--runtime` and `--scale`: how a region is started."""
+def startup_options(command: F) -> F:
+    """Add `--runtime` and `--scale`, which control how a region is started."""
     command = click.option(
         "--scale",
         type=float,
-        callback=_check_scale,
-        help=f"How many times faster than on AWS documented durations pass (default {DEFAULT_SCALE:g}).",
+        callback=_validate_scale,
+        help=f"How many times faster than on AWS the lab clock runs (default {DEFAULT_SCALE:g}).",
     )(command)
     return click.option(
         "--runtime",
         type=click.Choice(RUNTIMES),
         default="auto",
-        help="How PostgreSQL servers are run; auto takes containers where a Docker engine "
-        "and the image are there, else embedded.",
+        help=(
+            "How to run the database servers. auto uses containers if Docker and the image are available, otherwise "
+            "embedded."
+        ),
     )(command)
 
 
 def workspace_option(command: F) -> F:
-    """`--workspace DIR`: where a learner's notebooks lie."""
+    """Add `--workspace DIR`, which selects the learner's folder of notebooks."""
     return click.option(
         "--workspace",
         type=click.Path(path_type=Path),

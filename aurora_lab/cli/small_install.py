@@ -1,4 +1,4 @@
-"""The small install, `aurora-lab-region`: the commands that it leaves out, and what they say instead."""
+"""Support for the small install, `aurora-lab-region`, which has the emulator but not the course."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import unquote, urlsplit
 
-NAME = "aurora-lab-region"
+DISTRIBUTION_NAME = "aurora-lab-region"
 HELP = "A local Amazon Aurora region to test your own programs against."
-COURSE = frozenset(
+COURSE_COMMANDS = frozenset(
     {
         "open",
         "watch",
@@ -29,27 +29,30 @@ COURSE = frozenset(
         "bench",
     }
 )
-"""The commands that need the lessons, or packages that only the whole lab brings."""
+"""Commands that need the lessons, or dependencies of the full install."""
 
 
-def is_small() -> bool:
-    """Whether this is the small install. If the whole lab is there, too, Python takes the files of that."""
-    return Path(__file__).parents[2].name == NAME.replace("-", "_")
+def is_small_install() -> bool:
+    """Return whether this is the small install. If both are installed, Python imports the full one."""
+    return Path(__file__).parents[2].name == DISTRIBUTION_NAME.replace("-", "_")
 
 
-def advice() -> str:
-    """The sentence for what is left out."""
-    from importlib.metadata import distribution  # noqa: PLC0415 - takes its time
+def course_missing_message() -> str:
+    """Return the error message for a feature that needs the full install."""
+    from importlib.metadata import distribution  # noqa: PLC0415 - slow import
 
-    origin = json.loads(distribution(NAME).read_text("direct_url.json") or "{}")
-    return f"This needs the course, which {NAME} leaves out. To add it: pip install {whole_lab(origin)}"
+    origin = json.loads(distribution(DISTRIBUTION_NAME).read_text("direct_url.json") or "{}")
+    return (
+        f"This needs the course, which {DISTRIBUTION_NAME} leaves out. To add it: pip install "
+        f"{full_install_requirement(origin)}"
+    )
 
 
-def whole_lab(origin: dict[str, Any]) -> str:
-    """What pip has to install for the course. `origin` says where the small install came from (PEP 610)."""
-    if "vcs_info" in origin:
-        revision = origin["vcs_info"].get("requested_revision")
-        return shlex.quote(f"git+{origin['url']}" + (f"@{revision}" if revision else ""))
-    if "dir_info" in origin:
-        return shlex.quote(str(Path(unquote(urlsplit(origin["url"]).path)).parents[1]))
+def full_install_requirement(direct_url: dict[str, Any]) -> str:
+    """Return the pip requirement for the full install, given the small one's `direct_url.json` (PEP 610)."""
+    if "vcs_info" in direct_url:
+        revision = direct_url["vcs_info"].get("requested_revision")
+        return shlex.quote(f"git+{direct_url['url']}" + (f"@{revision}" if revision else ""))
+    if "dir_info" in direct_url:
+        return shlex.quote(str(Path(unquote(urlsplit(direct_url["url"]).path)).parents[1]))
     return "aurora-lab"

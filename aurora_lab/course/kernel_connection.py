@@ -16,7 +16,7 @@ from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.binaries import client_bin_folder
 from aurora_lab.emulator.runtime.environment import Audience
-from aurora_lab.testing.local_names import answer_names
+from aurora_lab.testing.resolver import install_resolver
 
 OUTDATED_REGION_WARNING = (
     "The region still runs with an earlier aurora-lab, since clients are connected to it: new lessons may fail. "
@@ -52,7 +52,7 @@ def connect_to_region(home: Home, environ: MutableMapping[str, str]) -> RegionIn
             environ,
         )
     if environ is os.environ:
-        answer_names(home)
+        install_resolver(home)
     return info
 
 

@@ -1,1 +1,1 @@
-"""Grades notebooks, each confined in a process of its own, with a region of its own."""
+"""Grades notebooks, each in a sandboxed process with its own temporary region."""

@@ -1,60 +1,60 @@
-"""The program `aws` of a lesson: it has the call made by a server that has the AWS CLI loaded (`aws_server.py`).
+"""The `aws` command in a graded lesson. It forwards each call to `aws_server.py`, which has the AWS CLI loaded.
 
-Installed as a script: this text, and a last line that calls `main`. Standard library only, and little of it: it
-has to start in a hundredth of a second.
+It is installed as a script: this file, followed by a line that calls `main`. It imports only a few standard
+modules, because it has to start in a hundredth of a second.
 """
 
-import _signal  # type: ignore[import-not-found] # what `signal` is made of
+import _signal  # type: ignore[import-not-found]  # the C module behind `signal`
 import _socket
 import os
 import sys
 
 
-def main(server: str, aws: str) -> None:
-    """Pass the call to the server at a socket. If it's gone or can't handle the call, become the AWS CLI at `aws`."""
-    connection = None if "help" in sys.argv or _set_from_the_start() else _connect(server)
+def main(socket_path: str, aws_path: str) -> None:
+    """Forward the call to the server. If it is unreachable or can't handle the call, exec the real AWS CLI."""
+    connection = None if "help" in sys.argv or _has_startup_settings() else _send_request(socket_path)
     if connection is None:
-        os.execv(aws, [aws, *sys.argv[1:]])
-    for number in (_signal.SIGINT, _signal.SIGTERM, _signal.SIGHUP, _signal.SIGQUIT):
-        _signal.signal(number, lambda number, _: connection.send(bytes([number])))
-    answer = b""
-    while not answer.endswith(b"\n"):
-        piece = connection.recv(16)
-        if not piece:
+        os.execv(aws_path, [aws_path, *sys.argv[1:]])
+    for signum in (_signal.SIGINT, _signal.SIGTERM, _signal.SIGHUP, _signal.SIGQUIT):
+        _signal.signal(signum, lambda signum, _: connection.send(bytes([signum])))
+    response = b""
+    while not response.endswith(b"\n"):
+        chunk = connection.recv(16)
+        if not chunk:
             break
-        answer += piece
-    code = int(answer or -_signal.SIGKILL)
+        response += chunk
+    code = int(response or -_signal.SIGKILL)
     if code < 0:
         if code != -_signal.SIGKILL:
             _signal.signal(-code, _signal.SIG_DFL)
         os.kill(os.getpid(), -code)
-    os._exit(code)  # nothing is left to write, and Python takes a while to take itself apart
+    os._exit(code)  # nothing needs flushing, and interpreter shutdown is slow
 
 
-def _set_from_the_start() -> bool:
-    """Whether there are settings that Python or the AWS CLI reads only when it starts."""
-    beginnings = ("PYTHON", "BOTO", "AWS_DATA_PATH", "AWS_NEW_")
-    if any(name.startswith(beginnings) and name != "PYTHONDONTWRITEBYTECODE" for name in os.environ):
+def _has_startup_settings() -> bool:
+    """Return whether there are settings that Python or the AWS CLI reads only at startup."""
+    prefixes = ("PYTHON", "BOTO", "AWS_DATA_PATH", "AWS_NEW_")
+    if any(name.startswith(prefixes) and name != "PYTHONDONTWRITEBYTECODE" for name in os.environ):
         return True
-    # A learner's own aliases, models and sessions.
+    # This folder may hold a learner's aliases, service models and sessions.
     return os.path.exists(os.path.expanduser("~/.aws"))
 
 
-def _connect(server: str) -> _socket.socket | None:
-    """A connection on which the call was sent, or None."""
-    mask = os.umask(0)
-    os.umask(mask)
+def _send_request(socket_path: str) -> _socket.socket | None:
+    """Send the call to the server. Return the connection, or None if the server didn't accept the call."""
+    umask = os.umask(0)
+    os.umask(umask)
     connection = _socket.socket(_socket.AF_UNIX)
     arguments = [os.fsencode(item) for item in sys.argv[1:]]
-    settings = [name + b"=" + value for name, value in os.environb.items()]
-    text = b"\0".join([b"%d" % mask, b"%d" % len(arguments), *arguments, *settings])
+    variables = [name + b"=" + value for name, value in os.environb.items()]
+    payload = b"\0".join([b"%d" % umask, b"%d" % len(arguments), *arguments, *variables])
     try:
-        folder = os.open(".", os.O_RDONLY)
-        connection.connect(server)
-        files = b"".join(number.to_bytes(4, sys.byteorder) for number in (0, 1, 2, folder))
-        connection.sendmsg([b"1"], [(_socket.SOL_SOCKET, _socket.SCM_RIGHTS, files)])
-        connection.sendall(b"%12d" % len(text) + text)
+        cwd_fd = os.open(".", os.O_RDONLY)
+        connection.connect(socket_path)
+        fds = b"".join(fd.to_bytes(4, sys.byteorder) for fd in (0, 1, 2, cwd_fd))
+        connection.sendmsg([b"1"], [(_socket.SOL_SOCKET, _socket.SCM_RIGHTS, fds)])
+        connection.sendall(b"%12d" % len(payload) + payload)
         return connection if connection.recv(1) == b"+" else None
     except OSError:
-        # Also where one of the files is closed, or the folder is gone.
+        # This also happens if a standard stream is closed or the working directory was deleted.
         return None

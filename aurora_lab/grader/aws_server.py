@@ -1,8 +1,8 @@
-"""The AWS CLI, loaded once and forked for each call: `aws` answers in a tenth of a second, not half a second.
+"""A server that loads the AWS CLI once and forks it for each call, which cuts `aws` from 0.5 s to 0.1 s.
 
-Each call runs the AWS CLI's own code in a new process, with the caller's arguments, environment, folder, files and
-signals. `aws_client.py` takes the place of the program `aws`; it runs the CLI itself if this server is gone, or can't
-handle a call. The server belongs to one user: the socket's folder decides who can reach it.
+Each call runs the AWS CLI's own code in a new process, with the caller's arguments, environment, working directory,
+standard streams and signals. `aws_client.py` replaces the `aws` command. It runs the CLI itself if this server is
+unreachable or can't handle a call. The server is for one user: the permissions of the socket's folder control access.
 """
 
 from __future__ import annotations
@@ -26,67 +26,67 @@ from types import ModuleType
 from typing import Any
 
 BACKLOG = 64
-LONGEST_REQUEST = 4 << 20
-READ_SECONDS = 5.0
-LONGEST_FIRST_LINE = 200
-"""Some systems cut off a script's first line there."""
-LENGTH_BYTES = 12
-SETTINGS = ("AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE")
-PROFILES = ("AWS_PROFILE", "AWS_DEFAULT_PROFILE")
-FILES = 4
-"""Input, output, errors, and the folder that the caller is in."""
+MAX_REQUEST_BYTES = 4 << 20
+READ_TIMEOUT_SECONDS = 5.0
+MAX_SHEBANG_LENGTH = 200
+"""Some systems truncate a longer shebang line."""
+LENGTH_PREFIX_BYTES = 12
+CONFIG_FILE_VARIABLES = ("AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE")
+PROFILE_VARIABLES = ("AWS_PROFILE", "AWS_DEFAULT_PROFILE")
+PASSED_FD_COUNT = 4
+"""The caller's stdin, stdout, stderr and working directory."""
 
 
 @dataclass(frozen=True, slots=True)
-class Request:
-    """One call, as the caller made it."""
+class CliRequest:
+    """One invocation of `aws`, as sent by the client."""
 
-    mask: int
+    umask: int
     arguments: list[str]
     environment: dict[str, str]
 
     @classmethod
-    def read(cls, connection: socket.socket) -> Request:
-        """What the client has sent: a length, then fields between zero bytes. Raises OSError, ValueError."""
-        size = int(_exactly(connection, LENGTH_BYTES))
-        if not 0 < size <= LONGEST_REQUEST:
-            raise ValueError("no client sends so much")
-        mask, count, *fields = _exactly(connection, size).split(b"\0")
-        settings = (item.partition(b"=") for item in fields[int(count) :])
+    def read(cls, connection: socket.socket) -> CliRequest:
+        """Read a length prefix followed by NUL-separated fields. Raise OSError or ValueError."""
+        size = int(_recv_exactly(connection, LENGTH_PREFIX_BYTES))
+        if not 0 < size <= MAX_REQUEST_BYTES:
+            raise ValueError("the request length is out of range")
+        umask, count, *fields = _recv_exactly(connection, size).split(b"\0")
+        variables = (item.partition(b"=") for item in fields[int(count) :])
         return cls(
-            int(mask),
+            int(umask),
             [os.fsdecode(item) for item in fields[: int(count)]],
-            {os.fsdecode(name): os.fsdecode(value) for name, _, value in settings},
+            {os.fsdecode(name): os.fsdecode(value) for name, _, value in variables},
         )
 
 
 @dataclass(frozen=True, slots=True)
-class Cli:
-    """The AWS CLI's modules. It carries a botocore of its own, which must not meet the one that boto3 uses."""
+class LoadedCli:
+    """The AWS CLI's modules, kept out of `sys.modules` because its bundled botocore conflicts with boto3's."""
 
     modules: dict[str, ModuleType]
     finders: list[Any]
     driver: Any
-    """The CLI's driver for calls without settings files, made once, with RDS's model in memory."""
+    """A prebuilt driver with the RDS service model loaded, for calls without config files."""
 
     def run(self, environment: Mapping[str, str]) -> int:
-        """Make this process the AWS CLI's, and run it. Returns the exit code."""
-        _take_out()
+        """Activate the AWS CLI's modules in this process, run it, and return the exit code."""
+        _pop_aws_modules()
         sys.modules.update(self.modules)
         sys.meta_path[:] = self.finders
-        # What the CLI sets when it is imported.
+        # The CLI sets this variable when it is imported.
         os.environ["AWS_DATA_PATH"] = str(Path(str(sys.modules["awscli"].__file__)).parent / "data")
-        program: Any = sys.modules["awscli.clidriver"]
-        if _no_settings(environment):
-            program.create_clidriver = lambda: self.driver
-        return int(program.main())
+        driver_module: Any = sys.modules["awscli.clidriver"]
+        if _has_empty_config(environment):
+            driver_module.create_clidriver = lambda: self.driver
+        return int(driver_module.main())
 
 
 @functools.cache
-def load() -> Cli:
-    """Import the AWS CLI, and read what a call for RDS reads. Nothing else in this process changes."""
-    others, finders, environment = _take_out(), list(sys.meta_path), dict(os.environ)
-    os.environ.update(dict.fromkeys(SETTINGS, os.devnull))  # nobody's settings
+def load_cli() -> LoadedCli:
+    """Import the AWS CLI and preload what RDS calls need, leaving this process's modules and environment unchanged."""
+    saved_modules, finders, environment = _pop_aws_modules(), list(sys.meta_path), dict(os.environ)
+    os.environ.update(dict.fromkeys(CONFIG_FILE_VARIABLES, os.devnull))  # ignore the user's config files
     try:
         from awscli import clidriver  # type: ignore[import-untyped] # noqa: PLC0415
 
@@ -96,25 +96,27 @@ def load() -> Cli:
         loader.load_data_with_path("endpoints")
         for kind in ("service-2", "waiters-2", "paginators-1", "endpoint-rule-set-1"):
             loader.load_service_model("rds", kind)
-        make(driver.session)
-        return Cli(_take_out(), list(sys.meta_path), driver)
+        warm_up_session(driver.session)
+        return LoadedCli(_pop_aws_modules(), list(sys.meta_path), driver)
     finally:
-        _take_out()
-        sys.modules.update(others)
+        _pop_aws_modules()
+        sys.modules.update(saved_modules)
         sys.meta_path[:] = finders
         os.environ.clear()
         os.environ.update(environment)
 
 
-def _no_settings(environment: Mapping[str, str]) -> bool:
-    """Whether the AWS CLI finds its files of settings empty or missing, as in the lab."""
-    files = [Path(environment.get(name, "")) for name in SETTINGS]
-    if any(name in environment for name in PROFILES) or not all(name in environment for name in SETTINGS):
+def _has_empty_config(environment: Mapping[str, str]) -> bool:
+    """Return whether the AWS CLI's config files are empty or missing, as they are in the lab."""
+    files = [Path(environment.get(name, "")) for name in CONFIG_FILE_VARIABLES]
+    if any(name in environment for name in PROFILE_VARIABLES) or not all(
+        name in environment for name in CONFIG_FILE_VARIABLES
+    ):
         return False
     return not any(file.exists() and file.stat().st_size for file in files)
 
 
-def _take_out() -> dict[str, ModuleType]:
+def _pop_aws_modules() -> dict[str, ModuleType]:
     """Remove the AWS CLI's own modules from `sys.modules`, and return them."""
     names = [
         name
@@ -124,20 +126,20 @@ def _take_out() -> dict[str, ModuleType]:
     return {name: sys.modules.pop(name) for name in names}
 
 
-def install(folder: Path, socket_file: Path, aws: Path) -> None:
-    """Write the program `aws` into a folder: it asks the server, and else runs the AWS CLI at `aws`."""
-    first = f"#!{sys.executable} -IS"
-    if len(first) > LONGEST_FIRST_LINE or " " in sys.executable or not aws.exists():
+def install_client(folder: Path, socket_file: Path, aws: Path) -> None:
+    """Write an `aws` script into `folder` that calls the server and falls back to the AWS CLI at `aws`."""
+    shebang = f"#!{sys.executable} -IS"
+    if len(shebang) > MAX_SHEBANG_LENGTH or " " in sys.executable or not aws.exists():
         return
-    text = resources.files("aurora_lab.grader").joinpath("aws_client.py").read_text(encoding="utf-8")
+    source = resources.files("aurora_lab.grader").joinpath("aws_client.py").read_text(encoding="utf-8")
     program = folder / "aws"
-    last = f"main({str(socket_file)!r}, {str(aws)!r})"
-    program.write_text(f"{first}\n{text}\n\n{last}\n", encoding="utf-8")
+    main_call = f"main({str(socket_file)!r}, {str(aws)!r})"
+    program.write_text(f"{shebang}\n{source}\n\n{main_call}\n", encoding="utf-8")
     program.chmod(0o755)
 
 
 def main(path: str) -> None:
-    """Serve at `path`, in a session of its own, until the process is ended."""
+    """Serve on the Unix socket `path`, in a new session, until the process is killed."""
     if not hasattr(os, "pidfd_open"):  # on Linux only
         return
     os.setsid()
@@ -149,69 +151,70 @@ def main(path: str) -> None:
 
 
 def _serve(listener: socket.socket) -> None:
-    """Each call has a connection, which gets its exit code, and a process, which gets its signals."""
+    """Fork a process for each call, forward the caller's signals to it, and send back its exit code."""
     connections: dict[socket.socket, int] = {}
-    ends: dict[int, socket.socket] = {}
+    pidfds: dict[int, socket.socket] = {}
     while True:
-        waiting: list[socket.socket | int] = [listener, *connections, *ends]
-        ready, _, _ = select.select(waiting, [], [])
+        watched: list[socket.socket | int] = [listener, *connections, *pidfds]
+        ready, _, _ = select.select(watched, [], [])
         for item in ready:
             if item is listener:
-                load()
+                load_cli()
                 connection, _ = listener.accept()
                 with contextlib.suppress(OSError, ValueError):
-                    pid = _begin(connection, [listener, *connections], list(ends))
-                    end = os.pidfd_open(pid)
-                    connections[connection], ends[end] = pid, connection
+                    pid = _fork_call(connection, [listener, *connections], list(pidfds))
+                    pidfd = os.pidfd_open(pid)
+                    connections[connection], pidfds[pidfd] = pid, connection
                     continue
                 connection.close()
             elif isinstance(item, int):
-                connection = ends.pop(item)
+                connection = pidfds.pop(item)
                 os.close(item)
-                _finish(connection, connections.pop(connection))
+                _send_exit_code(connection, connections.pop(connection))
             elif item in connections:
-                _pass_on(item, connections[item])
+                _forward_signals(item, connections[item])
 
 
-def _begin(connection: socket.socket, others: list[socket.socket], files: list[int]) -> int:
-    """Start the process of a call; its id. Raises OSError, ValueError."""
-    connection.settimeout(READ_SECONDS)
-    _, given, _, _ = socket.recv_fds(connection, 1, FILES)
+def _fork_call(
+    connection: socket.socket, inherited_sockets: list[socket.socket], inherited_fds: list[int]
+) -> int:
+    """Read a request, fork a process for it, and return the pid. Raise OSError or ValueError."""
+    connection.settimeout(READ_TIMEOUT_SECONDS)
+    _, caller_fds, _, _ = socket.recv_fds(connection, 1, PASSED_FD_COUNT)
     try:
-        if len(given) != FILES:
-            raise ValueError("some files are missing")
-        request = Request.read(connection)
-        # From here on the call is made here, or fails: never twice.
+        if len(caller_fds) != PASSED_FD_COUNT:
+            raise ValueError("the request lacks file descriptors")
+        request = CliRequest.read(connection)
+        # After this acknowledgement the client no longer falls back, so the call never runs twice.
         connection.sendall(b"+")
         connection.settimeout(None)
         pid = os.fork()
         if pid == 0:
-            for other in (*others, connection):
+            for other in (*inherited_sockets, connection):
                 other.close()
-            for file in files:
-                os.close(file)
-            _call(request, given)
+            for fd in inherited_fds:
+                os.close(fd)
+            _run_cli_and_exit(request, caller_fds)
     finally:
-        for file in given:
-            os.close(file)
+        for fd in caller_fds:
+            os.close(fd)
     return pid
 
 
-def _exactly(connection: socket.socket, size: int) -> bytes:
-    text = b""
-    while len(text) < size:
-        piece = connection.recv(size - len(text))
-        if not piece:
-            raise ValueError("the caller has gone")
-        text += piece
-    return text
+def _recv_exactly(connection: socket.socket, size: int) -> bytes:
+    data = b""
+    while len(data) < size:
+        chunk = connection.recv(size - len(data))
+        if not chunk:
+            raise ValueError("the client closed the connection")
+        data += chunk
+    return data
 
 
-def _call(request: Request, given: list[int]) -> None:
-    """Be the AWS CLI. Does not return."""
+def _run_cli_and_exit(request: CliRequest, caller_fds: list[int]) -> None:
     code = 255
     try:
-        code = _aws(request, given)
+        code = _run_cli_as_caller(request, caller_fds)
     except SystemExit as error:
         code = error.code if isinstance(error.code, int) else int(error.code is not None)
     except BaseException:
@@ -223,12 +226,12 @@ def _call(request: Request, given: list[int]) -> None:
         os._exit(code)
 
 
-def _aws(request: Request, given: list[int]) -> int:
+def _run_cli_as_caller(request: CliRequest, caller_fds: list[int]) -> int:
     signal.signal(signal.SIGINT, signal.default_int_handler)
-    for number, file in enumerate(given[:3]):
-        os.dup2(file, number)
-    os.fchdir(given[3])
-    os.umask(request.mask)
+    for number, fd in enumerate(caller_fds[:3]):
+        os.dup2(fd, number)
+    os.fchdir(caller_fds[3])
+    os.umask(request.umask)
     os.environ.clear()
     os.environ.update(request.environment)
     time.tzset()
@@ -236,58 +239,56 @@ def _aws(request: Request, given: list[int]) -> int:
     with contextlib.suppress(OSError):
         Path("/proc/self/comm").write_text("aws")
     sys.argv = ["aws", *request.arguments]
-    _open_streams()
-    return load().run(request.environment)
+    _reopen_standard_streams()
+    return load_cli().run(request.environment)
 
 
-def _open_streams() -> None:
-    """Make the standard streams for their new files, as Python does when it starts."""
+def _reopen_standard_streams() -> None:
+    """Recreate sys.stdin, sys.stdout and sys.stderr for the new descriptors, as Python does at startup."""
     with contextlib.suppress(locale.Error):
         locale.setlocale(locale.LC_CTYPE, "")
-    plain = locale.setlocale(locale.LC_CTYPE) in ("C", "POSIX")
-    encoding = "utf-8" if plain else locale.nl_langinfo(locale.CODESET)
-    errors = "surrogateescape" if plain else "strict"
+    is_c_locale = locale.setlocale(locale.LC_CTYPE) in ("C", "POSIX")
+    encoding = "utf-8" if is_c_locale else locale.nl_langinfo(locale.CODESET)
+    errors = "surrogateescape" if is_c_locale else "strict"
     sys.stdin = os.fdopen(0, "r", encoding=encoding, errors=errors, closefd=False)
     sys.stdout = os.fdopen(1, "w", encoding=encoding, errors=errors, closefd=False)
     sys.stderr = os.fdopen(2, "w", 1, encoding=encoding, errors="backslashreplace", closefd=False)
 
 
-def _pass_on(connection: socket.socket, pid: int) -> None:
-    """Pass the caller's signals on to its call. If the caller is gone, kill the call."""
+def _forward_signals(connection: socket.socket, pid: int) -> None:
+    """Forward the caller's signals to the process. Kill the process if the caller has disconnected."""
     try:
-        numbers = connection.recv(16)
+        signums = connection.recv(16)
     except OSError:
-        numbers = b""
-    for number in numbers or bytes([signal.SIGKILL]):
+        signums = b""
+    for signum in signums or bytes([signal.SIGKILL]):
         with contextlib.suppress(OSError, ValueError):
-            os.kill(pid, number)
+            os.kill(pid, signum)
 
 
-def _finish(connection: socket.socket, pid: int) -> None:
+def _send_exit_code(connection: socket.socket, pid: int) -> None:
     _, status = os.waitpid(pid, 0)
     with contextlib.suppress(OSError):
         connection.sendall(b"%d\n" % os.waitstatus_to_exitcode(status))
     connection.close()
 
 
-# Makes a first call with botocore that nobody gets: it fills the caches that later calls need.
-#
-# Processes that are forked afterwards start with these caches.
-
-
 @dataclass(frozen=True, slots=True)
-class _Answer:
-    """An HTTP response, as far as botocore looks at one."""
+class _StubResponse:
+    """The attributes of an HTTP response that botocore reads."""
 
     status_code: int = 200
     headers: dict[str, str] = field(default_factory=dict)
     content: bytes = b"<DescribeDBClustersResponse><DescribeDBClustersResult/></DescribeDBClustersResponse>"
 
 
-def make(session: Any) -> None:
-    """Make the call with a session of botocore, or of the AWS CLI's own copy."""
+def warm_up_session(session: Any) -> None:
+    """Fill the caches of a botocore session with a stubbed RDS call, so that forked processes inherit them.
+
+    The session may also come from the AWS CLI's bundled botocore.
+    """
     client = session.create_client(
         "rds", region_name="us-east-1", aws_access_key_id="nobody", aws_secret_access_key="nothing"
     )
-    client.meta.events.register_first("before-send", lambda **_: _Answer())
+    client.meta.events.register_first("before-send", lambda **_: _StubResponse())
     client.describe_db_clusters()

@@ -1,9 +1,8 @@
-"""Ask the fork server (`forkserver.py`) for children; start one, and make what many gradings share."""
+"""The fork server's client, and the resources that grading runs share: the server and a cluster template."""
 
 from __future__ import annotations
 
 import contextlib
-import importlib.util
 import json
 import os
 import signal
@@ -29,233 +28,247 @@ from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerStar
 from aurora_lab.emulator.runtime.environment import PYTHON_COMMAND, UTF8_LOCALE, isolated_environment
 from aurora_lab.emulator.runtime.select import select_runtime
 from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_until
+from aurora_lab.grader.bytecode import compile_packages
 
-PASSED_ON = ("TZ",)
-"""Variables that Python reads when it starts, so children can't get them later."""
-REGION_BYTES = 2 << 30
-"""The limit for a graded region's data in memory. Lesson 09, which loads a table several times, needs half of it while
-the base of its volume is renewed."""
-ROOM_BYTES = 4 * REGION_BYTES
-"""Memory that must be free for that."""
-TEMPLATES = "templates"
-START_SECONDS = 60.0
-LOOK_SECONDS = 1.0
-"""How often to look how busy the machine is."""
-END_SECONDS = 10.0
+INHERITED_VARIABLES = ("TZ",)
+"""Python reads these at startup, so they can't be set in a forked child."""
+REGION_TMPFS_BYTES = 2 << 30
+"""The limit for a graded region's data in memory.
+
+Lesson 09 loads a table several times, and needs half of this while its volume's base backup is renewed.
+"""
+MIN_FREE_MEMORY_BYTES = 4 * REGION_TMPFS_BYTES
+"""With less free memory, a region's data stays on disk."""
+TEMPLATES_FOLDER = "templates"
+START_TIMEOUT_SECONDS = 60.0
+LOAD_POLL_SECONDS = 1.0
+"""How often a wait samples the machine's load."""
+STOP_TIMEOUT_SECONDS = 10.0
 Request = dict[str, Any]
-"""A request for a child; see forkserver.py."""
+"""A request to the fork server. `forkserver.py` describes the format."""
 
 
-class NoServerError(Exception):
-    """The fork server is not there, or did not do what it was asked for."""
+class ForkServerError(Exception):
+    """The fork server is unreachable or didn't start the requested child."""
 
 
-class Child:
-    """A child of the fork server. Only one thread at a time may use it."""
+class ForkedProcess:
+    """A child of the fork server. Not thread-safe."""
 
-    def __init__(self, server: Path, request: Mapping[str, Any], files: Sequence[int]) -> None:
-        """Raises NoServerError."""
+    def __init__(self, server: Path, request: Mapping[str, Any], fds: Sequence[int]) -> None:
+        """Ask the server at the socket `server` to fork a child. Raise ForkServerError if that fails."""
         self._connection = socket.socket(socket.AF_UNIX)
-        self._connection.settimeout(LOOK_SECONDS)
-        self._said = b""
-        self._code: int | None = None
+        self._connection.settimeout(LOAD_POLL_SECONDS)
+        self._buffer = b""
+        self._exit_code: int | None = None
         try:
             self._connection.connect(str(server))
-            socket.send_fds(self._connection, [b"1"], list(files))
+            socket.send_fds(self._connection, [b"1"], list(fds))
             self._connection.sendall(json.dumps(request).encode() + b"\n")
-            self.pid = self._first_line()
+            self.pid = self._read_pid()
         except (OSError, ValueError) as error:
             self._connection.close()
-            raise NoServerError(str(error)) from error
+            raise ForkServerError(str(error)) from error
 
     def poll(self) -> int | None:
-        """Its exit code, once it has ended."""
+        """Return the exit code, or None if it is still running."""
         return self.wait(0.0)
 
     def wait(self, seconds: float | None = None) -> int | None:
-        """Its exit code, once it has ended, or None after `seconds`."""
-        if self._code is None:
+        """Return the exit code, or None if it is still running after `seconds`."""
+        if self._exit_code is None:
             self._connection.settimeout(seconds)
             try:
-                self._code = self._line()
+                self._exit_code = self._read_number()
             except (BlockingIOError, TimeoutError):
                 return None
-            except (OSError, ValueError):  # it could not say
-                self._code = -signal.SIGKILL
+            except (OSError, ValueError):  # it died without sending an exit code
+                self._exit_code = -signal.SIGKILL
             self._connection.close()
-        return self._code
+        return self._exit_code
 
-    def hang_up(self) -> None:
-        """Show it that we are gone, which ends a kernel."""
+    def disconnect(self) -> None:
+        """Shut down the sending side of the connection, which makes a supervisor kill its kernel."""
         with contextlib.suppress(OSError):
             self._connection.shutdown(socket.SHUT_WR)
 
-    def let_go(self) -> None:
-        """Close the connection. A region goes on without it."""
+    def detach(self) -> None:
+        """Close the connection. A region keeps running without it."""
         self._connection.close()
 
     def kill(self) -> None:
         with contextlib.suppress(ProcessLookupError):
             os.kill(self.pid, signal.SIGKILL)
 
-    def _first_line(self) -> int:
-        """Wait for it while the server still loads its modules."""
-        patience = StallTimeout(START_SECONDS)
+    def _read_pid(self) -> int:
+        """Read the child's pid, waiting while the server still loads its modules."""
+        timeout = StallTimeout(START_TIMEOUT_SECONDS)
         while True:
             try:
-                return self._line()
+                return self._read_number()
             except TimeoutError:
-                if patience.expired():
+                if timeout.expired():
                     raise
 
-    def _line(self) -> int:
-        while b"\n" not in self._said:
-            piece = self._connection.recv(32)
-            if not piece:
-                raise ValueError("the fork server's child has gone")
-            self._said += piece
-        line, _, self._said = self._said.partition(b"\n")
+    def _read_number(self) -> int:
+        while b"\n" not in self._buffer:
+            chunk = self._connection.recv(32)
+            if not chunk:
+                raise ValueError("the fork server's child closed the connection")
+            self._buffer += chunk
+        line, _, self._buffer = self._buffer.partition(b"\n")
         return int(line)
 
 
 class ForkedRegion:
-    """A region's process that has just been forked."""
+    """A region process that was just forked."""
 
-    def __init__(self, child: Child, stdout: IO[bytes]) -> None:
+    def __init__(self, child: ForkedProcess, stdout: IO[bytes]) -> None:
         self.stdout = stdout
-        self.wait, self.kill, self.detach = child.wait, child.kill, child.let_go
+        self.wait, self.kill, self.detach = child.wait, child.kill, child.detach
 
 
 @dataclass(frozen=True, slots=True)
-class Shared:
-    """What many gradings share. Where a part is missing, each makes its own."""
+class SharedResources:
+    """Resources that grading runs share. A run does without a missing one, or creates its own."""
 
     templates: Path | None = None
     """The folder with the cluster template."""
-    server: Path | None = None
-    """The fork server's socket."""
+    fork_server_socket: Path | None = None
 
-    def launcher(self) -> client.Launcher | None:
-        """How to start a region's process; None: as usual."""
-        return _launcher(self.server, _graded) if self.server else None
+    def region_launcher(self) -> client.Launcher | None:
+        """Return a launcher that forks regions, or None if there is no fork server."""
+        return (
+            _forking_launcher(self.fork_server_socket, _graded_region_request)
+            if self.fork_server_socket
+            else None
+        )
 
-    def keep(self, spec: Path, errors: IO[bytes]) -> Child | None:
-        """Start a confined kernel; None if it has to be started as usual."""
-        with contextlib.suppress(NoServerError):
-            return Child(self.server, {"keep": str(spec)}, (errors.fileno(),)) if self.server else None
+    def fork_supervisor(self, spec: Path, errors: IO[bytes]) -> ForkedProcess | None:
+        """Fork a supervisor that runs a sandboxed kernel. Return None if there is no working fork server."""
+        with contextlib.suppress(ForkServerError):
+            return (
+                ForkedProcess(self.fork_server_socket, {"keep": str(spec)}, (errors.fileno(),))
+                if self.fork_server_socket
+                else None
+            )
         return None
 
 
-ALONE = Shared()
+NOTHING_SHARED = SharedResources()
 
 
-def as_program(server: Path) -> client.Launcher:
-    """How to have the fork server start a region's process that outlives it, and keeps its data on disk.
+def persistent_region_launcher(server: Path) -> client.Launcher:
+    """Return a launcher that forks regions which outlive the fork server and keep their data on disk.
 
-    It copies the cluster template from the folder TEMPLATES beside the server's own folder.
+    They copy the cluster template from TEMPLATES_FOLDER, a sibling of the server's folder.
     """
 
-    templates = str(server.parent.with_name(TEMPLATES))
+    templates = str(server.parent.with_name(TEMPLATES_FOLDER))
 
     def request(arguments: Sequence[str], folder: Path, environment: Mapping[str, str]) -> Request:
         command = ["aurora_lab.emulator.controlplane.daemon", *arguments, "--template-from", templates]
-        return _program(command, folder, environment)
+        return _program_request(command, folder, environment)
 
-    return _launcher(server, request)
+    return _forking_launcher(server, request)
 
 
-def _launcher(
-    server: Path, request: Callable[[Sequence[str], Path, Mapping[str, str]], Request]
+def _forking_launcher(
+    server: Path, build_request: Callable[[Sequence[str], Path, Mapping[str, str]], Request]
 ) -> client.Launcher:
-    """A launcher that forks regions by the requests that `request` makes, or starts them as programs if that fails."""
+    """Return a launcher that forks regions, and falls back to a subprocess if the fork server fails."""
 
     def launch(
         arguments: Sequence[str], folder: Path, environment: Mapping[str, str], errors: IO[bytes]
     ) -> client.RegionProcess:
-        reading, writing = os.pipe()
+        read_fd, write_fd = os.pipe()
         try:
-            child = Child(server, request(arguments, folder, environment), (writing, errors.fileno()))
-        except NoServerError:
-            os.close(reading)
+            child = ForkedProcess(
+                server, build_request(arguments, folder, environment), (write_fd, errors.fileno())
+            )
+        except ForkServerError:
+            os.close(read_fd)
             return client.launch_subprocess(arguments, folder, environment, errors)
         finally:
-            os.close(writing)
-        return ForkedRegion(child, os.fdopen(reading, "rb"))
+            os.close(write_fd)
+        return ForkedRegion(child, os.fdopen(read_fd, "rb"))
 
     return launch
 
 
-def _graded(arguments: Sequence[str], folder: Path, environment: Mapping[str, str]) -> Request:
-    # A container engine does not see what a process has mounted for itself.
-    in_memory = "embedded" in arguments and psutil.virtual_memory().available > ROOM_BYTES
+def _graded_region_request(arguments: Sequence[str], folder: Path, environment: Mapping[str, str]) -> Request:
+    # A container engine can't see a private mount.
+    in_memory = "embedded" in arguments and psutil.virtual_memory().available > MIN_FREE_MEMORY_BYTES
     return {
         "region": [*arguments, "--short-lived"],
         "environment": dict(environment),
         "folder": str(folder),
-        "memory": REGION_BYTES if in_memory else 0,
+        "memory": REGION_TMPFS_BYTES if in_memory else 0,
     }
 
 
-def program(
+def fork_program(
     server: Path,
     command: Sequence[str],
     folder: Path,
     environment: Mapping[str, str],
-    files: tuple[int, int],
+    output_fds: tuple[int, int],
     *,
     ends_with_server: bool = False,
-) -> Child:
-    """Run a module's `main` in a forked process, with its output and errors in `files`. Raises NoServerError."""
-    return Child(
-        server, _program(command, folder, environment) | {"ends_with_server": ends_with_server}, files
+) -> ForkedProcess:
+    """Run a module's `main` in a forked process, with `output_fds` as stdout and stderr. Raise ForkServerError."""
+    return ForkedProcess(
+        server,
+        _program_request(command, folder, environment) | {"ends_with_server": ends_with_server},
+        output_fds,
     )
 
 
-def _program(command: Sequence[str], folder: Path, environment: Mapping[str, str]) -> Request:
+def _program_request(command: Sequence[str], folder: Path, environment: Mapping[str, str]) -> Request:
     return {"program": list(command), "environment": dict(environment), "folder": str(folder)}
 
 
 @contextmanager
-def sharing(runtime: str, *modules: str) -> Iterator[Shared]:
-    """Make what gradings share, as far as that's possible, and remove it afterwards.
+def sharing(runtime: str, *modules: str) -> Iterator[SharedResources]:
+    """Create the fork server and the cluster template where possible, and remove them on exit.
 
-    The fork server also loads `modules`.
+    The fork server also preloads `modules`.
     """
     compile_packages()
     with tempfile.TemporaryDirectory(
         prefix=ownership.temp_prefix("class"), ignore_cleanup_errors=True
     ) as name:
         folder = Path(name)
-        # The servers' user walks through it to the template when we are root.
+        # When we run as root, the database servers' user must be able to traverse this folder.
         folder.chmod(0o755)
-        with fork_server(folder / "own", *modules, environment=ownership.owner_environment()) as server:
-            templates = make_template(folder / TEMPLATES, runtime)
+        with run_fork_server(folder / "own", *modules, environment=ownership.owner_environment()) as server:
+            templates = create_cluster_template(folder / TEMPLATES_FOLDER, runtime)
             if templates is not None:
                 create_shared_ca(templates, DEFAULT_REGION)
-            yield Shared(templates, server)
+            yield SharedResources(templates, server)
 
 
-def make_template(folder: Path, runtime: str) -> Path | None:
-    """Make the cluster template in `folder`; None if that isn't possible."""
+def create_cluster_template(folder: Path, runtime: str) -> Path | None:
+    """Create the cluster template in `folder` and return that, or None on failure."""
     try:
-        found, _ = select_runtime(runtime, folder)
+        selected_runtime, _ = select_runtime(runtime, folder)
         try:
             with isolated_environment():
-                PostgreSqlTemplate(found, folder).ensure_data_dir()
+                PostgreSqlTemplate(selected_runtime, folder).ensure_data_dir()
         finally:
-            found.close()
+            selected_runtime.close()
     except (RuntimeUnavailableError, ToolError, ServerStartError, ClusterError, OSError):
-        return None  # each region finds out for itself, and says why
+        return None  # each region will hit the same error and report it
     return folder
 
 
 @contextmanager
-def fork_server(
+def run_fork_server(
     folder: Path, *modules: str, environment: Mapping[str, str] | None = None
 ) -> Iterator[Path | None]:
-    """Run the fork server in a new `folder`; yields its socket, or None if this system can't fork safely.
+    """Run the fork server in a new `folder`. Yield its socket, or None if this system can't fork safely.
 
-    It loads its modules, and `modules`, in the background. `environment` is added to its own.
+    The server preloads its own modules and `modules` in the background. `environment` is added to its variables.
     """
     if sys.platform != "linux":
         yield None
@@ -269,72 +282,26 @@ def fork_server(
             stdout=subprocess.DEVNULL,
             stderr=log,
             cwd="/",
-            # What would hold from Python's start on, or glibc's; nothing that a submission must not find.
+            # Only what Python or glibc reads at startup, and nothing that must be hidden from a submission.
             env={
                 "MALLOC_ARENA_MAX": "2",
                 "HOME": str(folder),
                 "LANG": UTF8_LOCALE,
-                **{name: os.environ[name] for name in PASSED_ON if name in os.environ},
+                **{name: os.environ[name] for name in INHERITED_VARIABLES if name in os.environ},
                 **(environment or {}),
             },
             start_new_session=True,
         )
     with process:
         try:
-            wait_until(lambda: path.exists() or process.poll() is not None, START_SECONDS, poll_seconds=0.01)
+            wait_until(
+                lambda: path.exists() or process.poll() is not None, START_TIMEOUT_SECONDS, poll_seconds=0.01
+            )
             yield path if path.exists() else None
         finally:
             assert process.stdin is not None
             process.stdin.close()
             try:
-                process.wait(END_SECONDS)
+                process.wait(STOP_TIMEOUT_SECONDS)
             except subprocess.TimeoutExpired:
                 process.kill()
-
-
-# Compiles what kernels import. Without bytecode, each `aws` call in a kernel that may not write any would compile its
-# program anew, which takes longer than the call itself.
-
-PACKAGES = ("awscli", "botocore", "boto3", "s3transfer", "psycopg", "ipykernel", "IPython", "jupyter_client")
-PLOTS = "matplotlib"
-"""Too large to compile as a whole. Importing it once compiles what a plot needs, and takes two seconds."""
-IMPORT_SECONDS = 60.0
-
-
-def compile_packages() -> None:
-    """Write missing bytecode, if that's allowed."""
-    # Not by `compileall` in this process: the pool that it makes would outlive it if it's killed.
-    compiling = [
-        ownership.popen(
-            [*PYTHON_COMMAND, "-m", "compileall", "-qq", str(folder)],
-            stdin=subprocess.DEVNULL,
-        )
-        for name in PACKAGES
-        if (folder := _without_bytecode(name)) is not None
-    ]
-    try:
-        for process in compiling:
-            process.wait()
-    finally:
-        for process in compiling:
-            process.kill()
-    if _without_bytecode(PLOTS) is not None:
-        environment = {name: value for name, value in os.environ.items() if name != "PYTHONDONTWRITEBYTECODE"}
-        # A slower machine compiles it in each kernel, as before.
-        with contextlib.suppress(subprocess.TimeoutExpired):
-            subprocess.run(
-                [*PYTHON_COMMAND, "-c", f"import {PLOTS}.pyplot"],
-                env=environment,
-                capture_output=True,
-                timeout=IMPORT_SECONDS,
-                check=False,
-            )
-
-
-def _without_bytecode(name: str) -> Path | None:
-    """The folder of a package, or None if it has bytecode."""
-    spec = importlib.util.find_spec(name)
-    if spec is None or spec.origin is None:
-        return None
-    folder = Path(spec.origin).parent
-    return None if any((folder / "__pycache__").glob("*.pyc")) else folder

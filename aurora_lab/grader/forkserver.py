@@ -1,19 +1,22 @@
-"""A process that has loaded what regions and kernels need, and forks them: each starts in a tenth of the time.
+"""The fork server: preloads the modules of regions and kernels, and forks them in a tenth of their startup time.
 
-`python -m aurora_lab.grader.forkserver SOCKET [MODULE …]`, with next to nothing in its environment; it loads
-the modules, too: a class's hub has each learner's JupyterLab forked that way. It runs no learner's code and never
-learns what it is asked: each connection is read by a child, so that no child finds in its memory what an earlier one
-was told. A child is asked for by one JSON object a line, with files sent along:
+Run it as `python -m aurora_lab.grader.forkserver SOCKET [MODULE …]` with a minimal environment. It also preloads the
+named modules, which is how a class's hub forks each learner's JupyterLab. The server runs no learner code and never
+reads a request. The forked child does, so that no child finds an earlier request in its memory.
 
-    {"keep": SPEC}                                        a confined kernel; file: for errors
-    {"region": […], "environment": {…}, "folder": HOME,   a region; files: for its output, for errors
+A request is one line of JSON, sent with file descriptors:
+
+    {"keep": SPEC}                                        a sandboxed kernel; descriptor: stderr
+    {"region": […], "environment": {…}, "folder": HOME,   a region; descriptors: stdout, stderr
      "memory": BYTES}
-    {"program": [MODULE, …], "environment": {…},          MODULE's main(…); files: for its output, for errors
+    {"program": [MODULE, …], "environment": {…},          MODULE's main(…); descriptors: stdout, stderr
      "folder": FOLDER, "ends_with_server": false}
 
-It answers with its process id, and at its end with its exit code, each on a line. A kernel ends when its connection
-does, a region with the server, the server with its standard input: whoever grades may be killed, and nothing stays.
-A program goes on until it is told to end, unless it is asked to end with the server.
+The child replies with a line that has its pid, and later with a line that has its exit code.
+
+A kernel exits when its connection closes, a region when the server exits, and the server when its standard input
+closes. So nothing is left behind if the grader is killed. A program runs until it is stopped, unless
+`ends_with_server` is set.
 """
 
 from __future__ import annotations
@@ -40,14 +43,14 @@ from typing import Any
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.controlplane.orphans import kill_orphans
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from aurora_lab.grader import confine
+from aurora_lab.grader.sandbox import supervisor
 
 BACKLOG = 64
-LONGEST_REQUEST = 1 << 20
-READ_SECONDS = 10.0
-CALM = 20_000
-"""New objects until a child looks for garbage. Python's own 700 are for heaps that begin small."""
-NEEDED = (
+MAX_REQUEST_BYTES = 1 << 20
+READ_TIMEOUT_SECONDS = 10.0
+GC_THRESHOLD = 20_000
+"""Allocations between garbage collections in a child. Python's default of 700 suits heaps that start small."""
+PRELOADED_MODULES = (
     *(
         "aurora_lab.emulator.controlplane.daemon",
         "aurora_lab.emulator.controlplane.api.application",
@@ -75,24 +78,22 @@ NEEDED = (
 )
 Request = dict[str, Any]
 
-# Puts this process's memory into huge pages, so that its children fork and end in a third of the time.
-#
-# A fork copies the table of all the parent's pages, and the child releases each page when it ends: 150 MB in pages of
-# 4 KB are 40,000. A child that writes to a huge page still copies only 4 KB of it.
-
-HUGE = 2 << 20
-COLLAPSE = 25
-"""MADV_COLLAPSE, which Linux has since 6.1. Python's mmap can advise on memory of its own only."""
+HUGE_PAGE_BYTES = 2 << 20
+MADV_COLLAPSE = 25
+"""Available since Linux 6.1. It is called through ctypes, because `mmap.madvise` works only on its own mappings."""
 
 
-class NotSingleError(Exception):
-    """A loaded module has started a thread, whose copy in a child would hang forever."""
+class NotSingleThreadedError(Exception):
+    """A preloaded module has started a thread, which could deadlock a forked child."""
 
 
-def load(more: Sequence[str] = ()) -> None:
-    """Import what children need, and call `load_more` in modules that have it. Raises NotSingleError."""
-    gc.disable()  # nearly all that is made from here on stays
-    modules = [importlib.import_module(name) for name in (*NEEDED, *more)]
+def preload_modules(extra_modules: Sequence[str] = ()) -> None:
+    """Import what children need, and call `preload` in each module that defines it.
+
+    Raise NotSingleThreadedError if that starts a thread.
+    """
+    gc.disable()  # nearly all objects created from here on are permanent
+    modules = [importlib.import_module(name) for name in (*PRELOADED_MODULES, *extra_modules)]
     from aurora_lab.emulator.controlplane import release  # noqa: PLC0415
     from aurora_lab.emulator.controlplane.api.codec.select import select_codec  # noqa: PLC0415
     from aurora_lab.emulator.controlplane.api.models import paginator_configs  # noqa: PLC0415
@@ -100,25 +101,25 @@ def load(more: Sequence[str] = ()) -> None:
 
     select_codec("rds")
     paginator_configs("rds")
-    release.release_version()  # of the code loaded now, even if the files change later
+    release.release_version()  # cache the version of the loaded code, in case the files change later
     release.region_code_digest()
     with contextlib.suppress(RuntimeUnavailableError):
         find_binaries()
     for module in modules:
-        if (load_more := getattr(module, "load_more", None)) is not None:
-            load_more()
+        if (hook := getattr(module, "preload", None)) is not None:
+            hook()
     if len(list(Path("/proc/self/task").iterdir())) != 1:
-        raise NotSingleError("what the fork server loads has started a thread")
+        raise NotSingleThreadedError("a module that the fork server preloads has started a thread")
     gc.freeze()  # a collection in a child must not copy all this memory
-    gc.set_threshold(CALM)
+    gc.set_threshold(GC_THRESHOLD)
     gc.enable()
     use_huge_pages()
 
 
 def serve(listener: socket.socket) -> None:
-    """Fork a child for each connection, until standard input ends. In a child: does not return."""
-    signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # nobody waits for them
-    server = os.getpid()
+    """Fork a child for each connection until standard input closes. Only the parent returns."""
+    signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # reap children automatically
+    server_pid = os.getpid()
     while True:
         ready, _, _ = select.select([listener, sys.stdin.fileno()], [], [])
         if listener not in ready:
@@ -126,23 +127,22 @@ def serve(listener: socket.socket) -> None:
         connection, _ = listener.accept()
         if os.fork() == 0:
             listener.close()
-            _leave(connection, server)
+            _run_child_and_exit(connection, server_pid)
         connection.close()
 
 
-def _leave(connection: socket.socket, server: int) -> None:
-    """Do a child's work and exit, without Python's cleanup of all loaded modules.
+def _run_child_and_exit(connection: socket.socket, server_pid: int) -> None:
+    """Handle the request and exit without finalizing the interpreter.
 
-    That would write to every page of their memory, and often take longer than the work itself.
+    Finalization writes to every page of the loaded modules, which often takes longer than the request itself.
     """
     code = 1
     try:
-        code = _exit_code(lambda: sys.exit(_child(connection, server)))
+        code = _capture_exit_code(lambda: sys.exit(_handle_request(connection, server_pid)))
     except BaseException:
         traceback.print_exc()
     finally:
-        # What Python does before it takes things apart, as in children of multiprocessing: threads are waited for, and
-        # those of a pool are told to end.
+        # Run only the first steps of shutdown, as multiprocessing's children do: stop thread pools and join threads.
         threading._shutdown()  # type: ignore[attr-defined]
         with contextlib.suppress(Exception):
             atexit._run_exitfuncs()
@@ -152,31 +152,31 @@ def _leave(connection: socket.socket, server: int) -> None:
         os._exit(code)
 
 
-def _child(connection: socket.socket, server: int) -> int:
-    """Handle the request on a connection; returns the exit code."""
+def _handle_request(connection: socket.socket, server_pid: int) -> int:
+    """Run the request on `connection` and return the exit code."""
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)
     os.setsid()
-    connection.settimeout(READ_SECONDS)
-    _, files, _, _ = socket.recv_fds(connection, 1, 2)
-    request = _read(connection)
+    connection.settimeout(READ_TIMEOUT_SECONDS)
+    _, fds, _, _ = socket.recv_fds(connection, 1, 2)
+    request = _read_request(connection)
     connection.settimeout(None)
-    with Path(os.devnull).open("rb") as nothing:
-        os.dup2(nothing.fileno(), 0)
-    for number, file in zip((1, 2) if len(files) == 2 else (2,), files, strict=True):
-        os.dup2(file, number)
-        os.close(file)
+    with Path(os.devnull).open("rb") as devnull:
+        os.dup2(devnull.fileno(), 0)
+    for number, fd in zip((1, 2) if len(fds) == 2 else (2,), fds, strict=True):
+        os.dup2(fd, number)
+        os.close(fd)
     tempfile.tempdir = None
     connection.sendall(b"%d\n" % os.getpid())
     code = 1
     try:
         if "keep" in request:
-            code = _keep(request, connection)
+            code = _run_kernel(request, connection)
         elif "program" in request:
-            code = _program(request, server)
+            code = _run_program(request, server_pid)
         else:
-            code = _region(request, server)
+            code = _run_region(request, server_pid)
     except Exception:
-        traceback.print_exc()  # before the exit code: whoever reads that looks for the reason at once
+        traceback.print_exc()  # before the exit code, since the client reads stderr as soon as it has that
         sys.stderr.flush()
     finally:
         with contextlib.suppress(OSError):
@@ -184,92 +184,94 @@ def _child(connection: socket.socket, server: int) -> int:
     return code
 
 
-def _read(connection: socket.socket) -> Request:
-    text = b""
-    while not text.endswith(b"\n"):
-        piece = connection.recv(1 << 16)
-        if not piece or len(text) > LONGEST_REQUEST:
+def _read_request(connection: socket.socket) -> Request:
+    data = b""
+    while not data.endswith(b"\n"):
+        chunk = connection.recv(1 << 16)
+        if not chunk or len(data) > MAX_REQUEST_BYTES:
             raise ValueError("the request is not complete")
-        text += piece
-    return dict(json.loads(text))
+        data += chunk
+    return dict(json.loads(data))
 
 
-def _keep(request: Request, connection: socket.socket) -> int:
-    _name("aurora-keeper")
-    spec: confine.Spec = json.loads(Path(request["keep"]).read_text())
-    return confine.keep(spec, connection.fileno(), _as_module(spec["command"]))
+def _run_kernel(request: Request, connection: socket.socket) -> int:
+    _set_process_name("aurora-keeper")
+    spec: supervisor.Spec = json.loads(Path(request["keep"]).read_text())
+    return supervisor.supervise(spec, connection.fileno(), _in_process_entry_point(spec["command"]))
 
 
-def _region(request: Request, server: int) -> int:
+def _run_region(request: Request, server_pid: int) -> int:
     from aurora_lab.emulator.controlplane import daemon  # noqa: PLC0415
 
-    _name("aurora-region")
-    _enter(request["environment"])
+    _set_process_name("aurora-region")
+    _replace_environment(request["environment"])
     os.chdir(request["folder"])
     if request["memory"] and os.geteuid() == 0:
-        hold_in_memory(Home(Path(request["folder"])).data, request["memory"])
-    _end_with(server)
+        mount_private_tmpfs(Home(Path(request["folder"])).data, request["memory"])
+    _exit_with_server(server_pid)
     try:
         return daemon.main(request["region"])
     finally:
-        # A region stops only the servers of its instances, and whoever would clean up after it may have been killed.
+        # A region stops only its instances' servers, and the grader that would clean up the rest may have been
+        # killed.
         kill_orphans(Home(Path(request["folder"])).data)
 
 
-def _program(request: Request, server: int) -> int:
+def _run_program(request: Request, server_pid: int) -> int:
     module, *arguments = request["program"]
-    _name(module.rpartition(".")[2])
-    _enter(request["environment"])
+    _set_process_name(module.rpartition(".")[2])
+    _replace_environment(request["environment"])
     os.chdir(request["folder"])
     if request.get("ends_with_server"):
-        _end_with(server)
+        _exit_with_server(server_pid)
     sys.argv = [module, *arguments]
     try:
-        return _exit_code(lambda: sys.exit(importlib.import_module(module).main(arguments)))
+        return _capture_exit_code(lambda: sys.exit(importlib.import_module(module).main(arguments)))
     finally:
-        sys.stdout.flush()  # whoever reads its output does so when the exit code has come
+        sys.stdout.flush()  # the client reads the output as soon as it has the exit code
 
 
-def _end_with(server: int) -> None:
-    """Have this process told to stop, cleanly, when `server` has been killed and nobody else would."""
-    confine.prctl(confine.PDEATHSIG, signal.SIGTERM)
-    if os.getppid() != server:
+def _exit_with_server(server_pid: int) -> None:
+    """Request SIGTERM when the fork server dies, so that this process stops cleanly even after a kill."""
+    supervisor.prctl(supervisor.PR_SET_PDEATHSIG, signal.SIGTERM)
+    if os.getppid() != server_pid:
         sys.exit(1)
 
 
-def hold_in_memory(folder: Path, size: int) -> None:
-    """Keep a folder in memory, for this process and its children only. It's gone with the last of them.
+def mount_private_tmpfs(folder: Path, size: int) -> None:
+    """Mount a tmpfs on `folder` that only this process and its children see. It is freed when they exit.
 
-    At most `size` bytes fit, so that no submission fills the machine. If mounts aren't allowed, it stays on disk.
+    It holds at most `size` bytes, so that no submission can exhaust memory. If mounting is denied, the folder stays
+    on disk.
     """
     folder.mkdir(parents=True, exist_ok=True)
     with contextlib.suppress(OSError):
-        confine.own_mounts()
-        confine.mount_memory(str(folder), size)
+        supervisor.unshare_mounts()
+        supervisor.mount_tmpfs(str(folder), size)
 
 
-def _as_module(command: list[str]) -> confine.Run | None:
-    """How to run `python -P -m MODULE …` without another Python; None for any other command."""
+def _in_process_entry_point(command: list[str]) -> supervisor.EntryPoint | None:
+    """Return a function that runs `python -P -m MODULE …` in this process, or None for any other command."""
     if command[:3] != [sys.executable, "-P", "-m"]:
         return None
     name, arguments = command[3], command[4:]
 
-    def run(spec: confine.Spec) -> int:
-        _name("aurora-kernel")
-        _enter(spec["environment"])
+    def run(spec: supervisor.Spec) -> int:
+        _set_process_name("aurora-kernel")
+        _replace_environment(spec["environment"])
         sys.argv = [name, *arguments]
-        return _exit_code(lambda: importlib.import_module(name).main(arguments))
+        return _capture_exit_code(lambda: importlib.import_module(name).main(arguments))
 
     return run
 
 
-def _name(name: str) -> None:
+def _set_process_name(name: str) -> None:
     """Set the name that `ps` and `top` show for this process. Its command line is still the fork server's."""
     with contextlib.suppress(OSError):
         Path("/proc/self/comm").write_text(name)
 
 
-def _enter(environment: dict[str, str]) -> None:
+def _replace_environment(environment: dict[str, str]) -> None:
     """Replace the environment, as if this process had started with it."""
     os.environ.clear()
     os.environ.update(environment)
@@ -277,7 +279,7 @@ def _enter(environment: dict[str, str]) -> None:
     time.tzset()
 
 
-def _exit_code(work: Callable[[], object]) -> int:
+def _capture_exit_code(work: Callable[[], object]) -> int:
     try:
         work()
     except SystemExit as error:
@@ -288,30 +290,34 @@ def _exit_code(work: Callable[[], object]) -> int:
 def main() -> int:
     path = Path(sys.argv[1])
     with socket.socket(socket.AF_UNIX) as listener:
-        # Whoever is early waits until all is loaded.
+        # Listen first, so that early clients wait in the backlog until loading is done.
         listener.bind(f"{path}.new")
         listener.listen(BACKLOG)
         Path(f"{path}.new").rename(path)
-        load(sys.argv[2:])
+        preload_modules(sys.argv[2:])
         serve(listener)
     return 0
 
 
 def use_huge_pages() -> None:
-    """Convert the memory that this process has written so far, if the system can."""
-    advise = ctypes.CDLL(None).madvise
-    advise.argtypes = [ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int]
+    """Collapse this process's anonymous memory into huge pages, if the system supports that.
+
+    Children then fork and exit in a third of the time. A fork copies the parent's page table, and an exiting child
+    releases each page: 150 MB are 40,000 pages of 4 KB. A child that writes to a huge page still copies only 4 KB.
+    """
+    madvise = ctypes.CDLL(None).madvise
+    madvise.argtypes = [ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int]
     for line in Path("/proc/self/maps").read_text().splitlines():
-        addresses, rights, _, _, _, *of = line.split()
-        if rights != "rw-p" or of not in ([], ["[heap]"]):
+        addresses, permissions, _, _, _, *pathname = line.split()
+        if permissions != "rw-p" or pathname not in ([], ["[heap]"]):
             continue
-        begin, end = (int(each, 16) for each in addresses.split("-"))
-        begin, end = -(-begin // HUGE) * HUGE, end // HUGE * HUGE
+        begin, end = (int(address, 16) for address in addresses.split("-"))
+        begin, end = -(-begin // HUGE_PAGE_BYTES) * HUGE_PAGE_BYTES, end // HUGE_PAGE_BYTES * HUGE_PAGE_BYTES
         if begin < end:
-            advise(begin, end - begin, COLLAPSE)
+            madvise(begin, end - begin, MADV_COLLAPSE)
 
 
 if __name__ == "__main__":
     main()
-    # All that is loaded goes at once. Python would take it apart first, and whoever started this waits for its end.
+    # Skip the slow interpreter shutdown, because the parent waits for this process to exit.
     os._exit(0)

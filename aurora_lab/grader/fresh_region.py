@@ -1,4 +1,4 @@
-"""A temporary region for one run."""
+"""Starts a temporary region for one run of a notebook."""
 
 from __future__ import annotations
 
@@ -21,34 +21,39 @@ from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
 from aurora_lab.emulator.runtime import ownership, postgis
 from aurora_lab.emulator.runtime.environment import Audience, internal_environment, jupyter_environment
-from aurora_lab.grader.forked import ALONE, Shared
+from aurora_lab.grader.forked import NOTHING_SHARED, SharedResources
 
 GRADING_SCALE = 100.0
-"""The scale of the lab clock for grading. Nobody watches, so durations that AWS documents may pass quickly."""
+"""The lab clock's scale for grading. Nobody is watching, so AWS's documented durations may pass quickly."""
 
 
 @dataclass(frozen=True, slots=True)
 class FreshRegion:
-    """A running region, and an empty folder to work in."""
+    """A running temporary region with an empty workspace folder."""
 
     home: Home
     info: RegionInfo
     workspace: Path
     folder: Path
-    """Has these folders, and everything else of this run. It's removed with the region."""
+    """The parent of the home, the workspace and all other files of this run. It is removed with the region."""
 
     def environment(self) -> dict[str, str]:
-        """This process's environment, changed for a kernel that works in this region."""
-        outside = jupyter_environment(internal_environment(os.environ))
+        """Return this process's environment variables, adjusted for a kernel that uses this region."""
+        variables = jupyter_environment(internal_environment(os.environ))
         # The learner's own home page must not show what was solved here.
-        outside.pop(WORKSPACE_ENV_VAR, None)
-        configure_shell_clients(self.home, self.info, outside)
+        variables.pop(WORKSPACE_ENV_VAR, None)
+        configure_shell_clients(self.home, self.info, variables)
         change = activation_change(
-            self.home, self.info, find_psql_folder(), outside, save_secrets=False, audience=Audience.NOTEBOOK
+            self.home,
+            self.info,
+            find_psql_folder(),
+            variables,
+            save_secrets=False,
+            audience=Audience.NOTEBOOK,
         )
-        # A learner's own start-up files must not decide what a lesson does.
+        # A learner's IPython startup files must not affect a lesson.
         return {
-            **change.apply(outside),
+            **change.apply(variables),
             "IPYTHONDIR": str(self.workspace / ".ipython"),
             MAP_MODE_ENV_VAR: "still",
         }
@@ -56,22 +61,22 @@ class FreshRegion:
 
 @contextmanager
 def fresh_region(
-    scale: float = DEFAULT_SCALE, runtime: str = "auto", shared: Shared = ALONE
+    scale: float = DEFAULT_SCALE, runtime: str = "auto", shared: SharedResources = NOTHING_SHARED
 ) -> Iterator[FreshRegion]:
-    """Start a region with an empty home; end it and remove all that it made. Raises client.RegionError."""
+    """Start a region with an empty home, and remove it with all its files on exit. Raise client.RegionError."""
     with tempfile.TemporaryDirectory(
         prefix=ownership.temp_prefix("run"), ignore_cleanup_errors=True
     ) as folder:
-        # The servers' user walks through it to its files when we are root.
+        # When we run as root, the database servers' user must be able to traverse this folder.
         Path(folder).chmod(0o755)
         home, workspace = Home(Path(folder) / "home"), Path(folder) / "work"
         workspace.mkdir()
-        usual = shared.launcher() or client.launch_subprocess
+        default_launcher = shared.region_launcher() or client.launch_subprocess
 
         def launch(
-            arguments: Sequence[str], place: Path, environment: Mapping[str, str], errors: IO[bytes]
+            arguments: Sequence[str], cwd: Path, environment: Mapping[str, str], errors: IO[bytes]
         ) -> client.RegionProcess:
-            return usual(arguments, place, {**environment, postgis.DISABLE_VARIABLE: "1"}, errors)
+            return default_launcher(arguments, cwd, {**environment, postgis.DISABLE_VARIABLE: "1"}, errors)
 
         try:
             info = client.start_region(home, runtime, scale, templates=shared.templates, launcher=launch)

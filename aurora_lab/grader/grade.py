@@ -1,4 +1,7 @@
-"""Grade notebooks: run the pytest plugin in a process of its own for each, and read its report."""
+"""Grades notebooks by running pytest with the grading plugin in a separate process and reading its report.
+
+pytest is forked from the fork server, which has preloaded it, or started as a subprocess if there is no server.
+"""
 
 from __future__ import annotations
 
@@ -21,97 +24,111 @@ from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.runtime import ownership
 from aurora_lab.emulator.runtime.environment import PYTHON_COMMAND, internal_environment
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
-from aurora_lab.grader.forked import ALONE, LOOK_SECONDS, NoServerError, Shared, program
+from aurora_lab.grader.forked import (
+    LOAD_POLL_SECONDS,
+    NOTHING_SHARED,
+    ForkServerError,
+    SharedResources,
+    fork_program,
+)
 from aurora_lab.grader.fresh_region import GRADING_SCALE
 
-SECONDS = 900.0
-"""The longest that one notebook may take."""
+NOTEBOOK_TIMEOUT_SECONDS = 900.0
+
+PYTEST_PLUGINS = ("aurora_lab.course.light_schema", "nbval.plugin", "aurora_lab.course.grade_plugin")
+"""The last item is the entry point name of `plugin.py`."""
+GRADER_MODULES = ("pytest", *PYTEST_PLUGINS, "aurora_lab.grader.notebook")
+"""The modules that the fork server preloads for pytest."""
+STOP_TIMEOUT_SECONDS = 10.0
+"""How long an interrupted pytest may take to stop its region."""
 
 
 class GradeError(Exception):
-    """A notebook could not be graded; the message says why."""
+    """A notebook could not be graded. The message says why."""
 
 
-class GradedTooLongError(GradeError):
-    """It was not done in time."""
+class GradeTimeoutError(GradeError):
+    """Grading exceeded its timeout."""
 
 
 @dataclass(frozen=True, slots=True)
 class Result:
-    """One item: an exercise of a submission, or a known wrong answer that was tried."""
+    """The result of one test item: an exercise of a submission, or a known wrong answer."""
 
     notebook: str
     """The file that was graded: a copy of the submission."""
     item: str
     lesson: str
     kind: str
-    """`exercise`; where it was proved also `untouched` (the answer as handed out) and `wrong`."""
+    """`exercise`. With `--prove`, also `untouched` (the unanswered cell) or `wrong`."""
     exercise: str
     passed: bool
     name: str
-    """The mistake's name; empty after a pass."""
+    """The mistake's name. Empty if the check passed."""
     seen: str
     expected: str
     explanation: str
     points: int
     of: int
-    """The points that a pass gives."""
+    """The maximum points."""
     cells: tuple[str, ...]
     """Cells that ended in an error."""
     answer: str = ""
-    """What the learner wrote, as it was run."""
+    """The learner's code, as it was run."""
     printed: str = ""
-    """What the answer printed and displayed, as text."""
+    """The answer's output, as text."""
     in_doubt: bool = False
-    """Whether the machine, and not the learner, may be why it isn't solved."""
+    """Whether the failure may be due to the machine rather than the learner."""
     error: str = ""
-    """Why the grader could not judge the answer. If there is one, `points` is no grade."""
+    """Why the grader could not judge the answer. If set, `points` is not a grade."""
     answered: bool = True
-    """False if the exercise is unsolved, and the learner has written nothing for it."""
+    """False if the exercise is unsolved and the learner wrote nothing for it."""
 
 
 @dataclass(frozen=True, slots=True)
-class Options:
+class GradeOptions:
     lesson: str = ""
-    """The lesson's number; empty: as the file's name or the notebook says."""
+    """The lesson's number. If empty, it is taken from the file's name or the notebook."""
     runtime: str = "auto"
     """auto, embedded or containers."""
     scale: float = GRADING_SCALE
     sandbox: str = "auto"
-    """See `sandbox`."""
-    cell_seconds: float | None = None
-    """The longest that one cell may take."""
-    memory: int = 2048
-    """MiB that one submission may take."""
+    """The sandbox level: auto, container, user or limits."""
+    cell_timeout_seconds: float | None = None
+    memory_mib: int = 2048
+    """The memory limit per submission."""
     until: str = ""
-    """The last exercise to grade; empty: all."""
-    seconds: float = SECONDS
-    """The longest that the notebook may take."""
-    patience: float = 1.0
-    """How many times as long as usual it may take, and each of its cells."""
+    """The last exercise to grade. If empty, all are graded."""
+    timeout_seconds: float = NOTEBOOK_TIMEOUT_SECONDS
+    """The timeout for the whole notebook."""
+    timeout_factor: float = 1.0
+    """Multiplies the timeouts of the notebook and its cells."""
     prove: bool = False
-    """The notebook is a solved one; the answers as handed out and every known wrong answer are tried as well."""
-    wrong_answers: bool = True
-    """Whether a proof tries them."""
-    solutions: bool = True
-    """Whether an answer that fails after an earlier one is tried again from the solved lesson, if there is one."""
-    shared: Shared = ALONE
-    """What it shares with other gradings."""
+    """Treat the notebook as solved, and also try each unanswered cell and every known wrong answer."""
+    try_wrong_answers: bool = True
+    """Whether `prove` includes the known wrong answers."""
+    use_solutions: bool = True
+    """Whether to retry an answer that fails after an earlier failure, starting from the solved lesson if available."""
+    shared: SharedResources = NOTHING_SHARED
 
-    def arguments(self) -> list[str]:
-        found = ["--grade", f"--grade-runtime={self.runtime}", f"--grade-scale={self.scale}"]
-        found += [f"--grade-sandbox={self.sandbox}", f"--grade-lesson={self.lesson}"]
-        found += [f"--grade-until={self.until}", f"--grade-memory={self.memory}"]
-        found += [f"--grade-templates={self.shared.templates}"] if self.shared.templates else []
-        found += [f"--grade-forkserver={self.shared.server}"] if self.shared.server else []
-        found += [f"--nbval-cell-timeout={self.cell_seconds}"] if self.cell_seconds else []
-        found += [] if self.solutions else ["--grade-without-solutions"]
-        found += [f"--grade-patience={self.patience}", *(["--prove"] if self.prove else [])]
-        return [*found, *(["--no-wrong-answers"] if self.prove and not self.wrong_answers else [])]
+    def pytest_arguments(self) -> list[str]:
+        arguments = ["--grade", f"--grade-runtime={self.runtime}", f"--grade-scale={self.scale}"]
+        arguments += [f"--grade-sandbox={self.sandbox}", f"--grade-lesson={self.lesson}"]
+        arguments += [f"--grade-until={self.until}", f"--grade-memory={self.memory_mib}"]
+        arguments += [f"--grade-templates={self.shared.templates}"] if self.shared.templates else []
+        arguments += (
+            [f"--grade-forkserver={self.shared.fork_server_socket}"] if self.shared.fork_server_socket else []
+        )
+        arguments += (
+            [f"--nbval-cell-timeout={self.cell_timeout_seconds}"] if self.cell_timeout_seconds else []
+        )
+        arguments += [] if self.use_solutions else ["--grade-without-solutions"]
+        arguments += [f"--grade-patience={self.timeout_factor}", *(["--prove"] if self.prove else [])]
+        return [*arguments, *(["--no-wrong-answers"] if self.prove and not self.try_wrong_answers else [])]
 
 
-def grade(notebook: Path, options: Options) -> list[Result]:
-    """The result of each exercise of a submission, in the lesson's order. Raises GradeError."""
+def grade_notebook(notebook: Path, options: GradeOptions) -> list[Result]:
+    """Return the result of each exercise, in the lesson's order. Raise GradeError if grading fails."""
     batch = grade_batch([notebook], options)
     if not batch.results[0]:
         raise GradeError(f"{notebook.name} was not graded to its end:\n{batch.output[-4000:]}")
@@ -119,53 +136,54 @@ def grade(notebook: Path, options: Options) -> list[Result]:
 
 
 @dataclass(frozen=True, slots=True)
-class Batch:
+class BatchResult:
     results: tuple[list[Result], ...]
-    """For each notebook, in the order given. Empty if its grading didn't finish: half of the points would look like a
-    grade."""
+    """One list per notebook, in input order. It is empty if grading didn't finish, since partial points would look
+    like a grade.
+    """
     sandbox: str
-    """How they were confined."""
+    """The description of the sandbox in which they ran."""
     output: str
     """pytest's output."""
 
 
-def grade_batch(notebooks: Sequence[Path], options: Options) -> Batch:
-    """Grade notebooks one after the other in one process. Raises GradeError if there are no results."""
+def grade_batch(notebooks: Sequence[Path], options: GradeOptions) -> BatchResult:
+    """Grade notebooks sequentially in one process. Raise GradeError if there are no results."""
     with tempfile.TemporaryDirectory(
         prefix=ownership.temp_prefix("grade"), ignore_cleanup_errors=True
     ) as name:
         folder = Path(name)
-        # The servers' user walks through it to its files when we are root.
+        # When we run as root, the database servers' user must be able to traverse this folder.
         folder.chmod(0o755)
         report = folder / "report.json"
-        copies = [_copy(notebook, folder / str(place)) for place, notebook in enumerate(notebooks)]
-        arguments = [*options.arguments(), f"--grade-report={report}", *map(str, copies)]
+        copies = [_copy_to_folder(notebook, folder / str(index)) for index, notebook in enumerate(notebooks)]
+        arguments = [*options.pytest_arguments(), f"--grade-report={report}", *map(str, copies)]
         try:
-            seconds = options.seconds * options.patience
-            output = run(arguments, folder, seconds, options.shared.server)
-        except TooLongError as error:
+            seconds = options.timeout_seconds * options.timeout_factor
+            output = run_pytest(arguments, folder, seconds, options.shared.fork_server_socket)
+        except PytestTimeoutError as error:
             minutes = f"{seconds / 60:g} minutes"
-            raise GradedTooLongError(
+            raise GradeTimeoutError(
                 f"Grading was not done after {minutes}. So far:\n{str(error)[-4000:]}"
             ) from error
         finally:
-            _end_regions(folder)
+            _discard_orphaned_regions(folder)
         try:
-            found: dict[str, Any] = json.loads(report.read_text())
+            report_data: dict[str, Any] = json.loads(report.read_text())
         except (OSError, ValueError) as error:
             names = ", ".join(notebook.name for notebook in notebooks)
             raise GradeError(f"{names} could not be graded:\n{output[-4000:]}") from error
-    items = [Result(**{**item, "cells": tuple(item["cells"])}) for item in found["results"]]
+    items = [Result(**{**item, "cells": tuple(item["cells"])}) for item in report_data["results"]]
     results = ([item for item in items if item.notebook == str(copy)] for copy in copies)
-    whole = tuple(
-        graded if len(graded) == found["planned"].get(str(copy)) else []
+    complete_results = tuple(
+        graded if len(graded) == report_data["planned"].get(str(copy)) else []
         for copy, graded in zip(copies, results, strict=True)
     )
-    return Batch(whole, str(found["sandbox"]), output)
+    return BatchResult(complete_results, str(report_data["sandbox"]), output)
 
 
-def _copy(notebook: Path, folder: Path) -> Path:
-    """Copy a notebook to its own folder, so that pytest doesn't load what was beside it, such as a conftest.py."""
+def _copy_to_folder(notebook: Path, folder: Path) -> Path:
+    """Copy a notebook to a new folder, so that pytest doesn't load its neighbors, such as a conftest.py."""
     folder.mkdir()
     copy = folder / re.sub(r"[^\w.-]", "_", notebook.name)
     try:
@@ -176,40 +194,28 @@ def _copy(notebook: Path, folder: Path) -> Path:
     return copy
 
 
-def _end_regions(folder: Path) -> None:
-    """End the regions that a killed pytest has left running."""
-    for left in folder.glob("aurora-lab-*/home"):
-        destroy_temporary_region(Home(left))
+def _discard_orphaned_regions(folder: Path) -> None:
+    """Stop and remove the regions that a killed pytest has left running."""
+    for home_folder in folder.glob("aurora-lab-*/home"):
+        destroy_temporary_region(Home(home_folder))
 
 
-# Runs the pytest that grades: forked from the fork server, which has loaded it, or started if there is none.
-
-PLUGINS = ("aurora_lab.course.light_schema", "nbval.plugin", "aurora_lab.course.grade_plugin")
-"""The last is the name of the entry point of `plugin.py`."""
-LOADED = ("pytest", *PLUGINS, "aurora_lab.grader.notebook")
-"""What the fork server loads for it."""
-ENDING_SECONDS = 10.0
-"""How long a grading that is interrupted may take to end its region."""
+class PytestTimeoutError(Exception):
+    """pytest timed out and was killed. The message is its output so far."""
 
 
-class TooLongError(Exception):
-    """pytest took too long, and was ended."""
-
-
-class _Process(Protocol):
-    """A running pytest."""
-
+class _PytestProcess(Protocol):
     pid: int
 
     def wait(self, seconds: float) -> int | None:
-        """Its exit code, or None if it has not ended after `seconds`."""
+        """Return the exit code, or None if it is still running after `seconds`."""
 
     def kill(self) -> None:
-        """End it at once."""
+        """Send SIGKILL to the process."""
 
 
-class _Started:
-    """A pytest that was started as a program."""
+class _SpawnedPytest:
+    """A pytest that was started as a subprocess instead of being forked by the fork server."""
 
     def __init__(
         self, arguments: Sequence[str], folder: Path, environment: Mapping[str, str], output: int
@@ -231,70 +237,67 @@ class _Started:
             return None
 
 
-def _start(
+def _start_pytest(
     arguments: Sequence[str], folder: Path, environment: Mapping[str, str], output: int, server: Path | None
-) -> _Process:
+) -> _PytestProcess:
     if server is not None:
-        with suppress(NoServerError):
+        with suppress(ForkServerError):
             command = ["pytest", *arguments]
-            return program(server, command, folder, environment, (output, output), ends_with_server=True)
-    return _Started(arguments, folder, environment, output)
+            return fork_program(server, command, folder, environment, (output, output), ends_with_server=True)
+    return _SpawnedPytest(arguments, folder, environment, output)
 
 
-def run(arguments: Sequence[str], folder: Path, seconds: float, server: Path | None) -> str:
-    """Let pytest grade, and return its output. Raises TooLongError with the output so far.
-
-    `seconds` count as long as the machine has time for us.
-    """
-    # Nothing of the caller's own pytest settings, plugins of the project under test, or caches.
-    # Nor five full collections of its garbage at the end, which are for finding what a project's tests left open.
-    whole = ["-p", "no:unraisableexception", "-p", "no:cacheprovider", "-p", "no:logging"]
-    # Without a limit it looks through every folder from the root on, on its way to the notebook.
-    whole += ["-c", os.devnull, f"--rootdir={folder}", f"--confcutdir={folder}", "-v", "--tb=short"]
-    # The fork server has imported the plugins: there is no assertion of theirs to rewrite.
-    whole += ["-W", "ignore::pytest.PytestAssertRewriteWarning", *arguments]
+def run_pytest(arguments: Sequence[str], folder: Path, seconds: float, server: Path | None) -> str:
+    """Run pytest and return its output. Raise PytestTimeoutError after `seconds`, stretched by the load factor."""
+    # Ignore the caller's pytest settings, project plugins and caches. Also skip the five full garbage collections at
+    # exit, which only serve to find resources that tests left open.
+    all_arguments = ["-p", "no:unraisableexception", "-p", "no:cacheprovider", "-p", "no:logging"]
+    # Without --confcutdir, pytest scans every folder from the root down to the notebook.
+    all_arguments += ["-c", os.devnull, f"--rootdir={folder}", f"--confcutdir={folder}", "-v", "--tb=short"]
+    # The fork server has already imported the plugins, and they have no assertions to rewrite.
+    all_arguments += ["-W", "ignore::pytest.PytestAssertRewriteWarning", *arguments]
     environment = {
         name: value
         for name, value in internal_environment(os.environ).items()
         if not name.startswith("PYTEST_")
     }
     environment |= {"TMPDIR": str(folder), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
-    # Named with -p, pytest would look for each among all that is installed.
-    environment["PYTEST_PLUGINS"] = ",".join(PLUGINS)
-    said = folder / "said"
-    with said.open("wb") as output:
-        process = _start(whole, folder, environment, output.fileno(), server)
-    with _ended:
-        _running.add(process)
+    # With -p, pytest would search all installed distributions for each plugin.
+    environment["PYTEST_PLUGINS"] = ",".join(PYTEST_PLUGINS)
+    output_file = folder / "said"
+    with output_file.open("wb") as output:
+        process = _start_pytest(all_arguments, folder, environment, output.fileno(), server)
+    with _process_exited:
+        _running_processes.add(process)
     try:
-        patience, in_time = StallTimeout(seconds), False
-        while not (in_time or patience.expired()):
-            in_time = process.wait(min(seconds, LOOK_SECONDS)) is not None
-        if not in_time:
+        timeout, has_exited = StallTimeout(seconds), False
+        while not (has_exited or timeout.expired()):
+            has_exited = process.wait(min(seconds, LOAD_POLL_SECONDS)) is not None
+        if not has_exited:
             process.kill()
-            process.wait(ENDING_SECONDS)
+            process.wait(STOP_TIMEOUT_SECONDS)
     finally:
-        with _ended:
-            _running.discard(process)
-            _ended.notify_all()
-    text = said.read_text(errors="replace")
-    if not in_time:
-        raise TooLongError(text)
+        with _process_exited:
+            _running_processes.discard(process)
+            _process_exited.notify_all()
+    text = output_file.read_text(errors="replace")
+    if not has_exited:
+        raise PytestTimeoutError(text)
     return text
 
 
-def end_running() -> None:
-    """End the gradings of other threads. Their `run` returns, and the reports have what was complete."""
-    with _ended:
-        for process in _running:
+def interrupt_all_grading() -> None:
+    """Interrupt the pytest processes of all threads. Their reports keep the results that were complete."""
+    with _process_exited:
+        for process in _running_processes:
             with suppress(ProcessLookupError):
                 os.kill(process.pid, signal.SIGINT)
-        if not _ended.wait_for(lambda: not _running, ENDING_SECONDS):
-            for process in _running:
+        if not _process_exited.wait_for(lambda: not _running_processes, STOP_TIMEOUT_SECONDS):
+            for process in _running_processes:
                 process.kill()
 
 
-_running: set[_Process] = set()
-"""Every pytest that grades for this process."""
-_ended = threading.Condition()
-"""Guards `_running`, and notifies when one has ended."""
+_running_processes: set[_PytestProcess] = set()
+"""Every pytest that is grading for this process."""
+_process_exited = threading.Condition()
+"""Guards `_running_processes`, and is notified when one exits."""

@@ -1,4 +1,4 @@
-"""The items of a graded notebook: an exercise, a known wrong answer, the rest, or what cannot be read."""
+"""The pytest items of a graded notebook: exercises, known wrong answers, trailing cells and unreadable files."""
 
 from __future__ import annotations
 
@@ -13,27 +13,27 @@ import pytest
 from aurora_lab.course.answers import CodeCell, ExerciseBlock
 from aurora_lab.course.exercises import Exercise, Wrong
 from aurora_lab.course.verdicts import CHECK_CRASHED, REGION_GONE, Verdict
-from aurora_lab.grader.kernel import one_line
-from aurora_lab.grader.keys import REPORT
-from aurora_lab.grader.lessons import extras_of
+from aurora_lab.grader.kernel import sanitize_line
+from aurora_lab.grader.lesson_info import extra_exercise_ids
+from aurora_lab.grader.stash_keys import REPORT_KEY
 
-CELL_FAILED, WRONG_PASSED, UNREADABLE = "cell-failed", "wrong-answer-passed", "not-a-notebook"
+CELL_FAILED, WRONG_ANSWER_PASSED, UNREADABLE = "cell-failed", "wrong-answer-passed", "not-a-notebook"
 UNTOUCHED = "untouched"
 BY_CHECKPOINT = "by-checkpoint"
-NO_ANSWER, NOT_ANSWERED = "no-answer", "Not answered."
-NO_ERROR = "Cells that run without an error."
+NO_ANSWER, NO_ANSWER_MESSAGE = "no-answer", "Not answered."
+EXPECTED_NO_ERROR = "Cells that run without an error."
 
 
-class StoppedError(Exception):
-    """An exercise's cells could not be run to their end."""
+class CellAbortedError(Exception):
+    """A cell didn't finish: it timed out, printed too much or lost its kernel. `name` is the verdict's name."""
 
-    def __init__(self, name: str, sentence: str) -> None:
-        super().__init__(sentence)
+    def __init__(self, name: str, message: str) -> None:
+        super().__init__(message)
         self.name = name
 
 
 class ExerciseFailedError(Exception):
-    """An item's verdict is not the one it needs."""
+    """An item didn't get the verdict that it needs to pass."""
 
     def __init__(self, verdict: Verdict, failures: list[str]) -> None:
         super().__init__(verdict.name)
@@ -41,81 +41,89 @@ class ExerciseFailedError(Exception):
         self.failures = failures
 
 
-class NotGradedError(Exception):
-    """The grader has failed, which says nothing about the answer."""
+class GraderFailedError(Exception):
+    """The grader itself has failed, so the answer may be right or wrong."""
 
 
-def _stopped(exercise: Exercise, error: StoppedError) -> Verdict:
-    """The verdict on an exercise whose cells had to be stopped."""
+def _aborted_verdict(exercise: Exercise, error: CellAbortedError) -> Verdict:
     return Verdict(exercise.id, False, error.name, str(error), "Cells that end by themselves.")
 
 
-class Notebook(Protocol):
-    """The parts of a notebook that items use."""
+class NotebookRunner(Protocol):
+    """The interface of a notebook's collector that its items use."""
 
-    trouble: str
-    unsolved: str
+    load_error: str
+    first_unsolved: str
     in_doubt: bool
-    given_failed: bool
+    given_cell_failed: bool
 
-    def start_solved(self, block: ExerciseBlock) -> bool:
-        """Go on in a new region, in the state before this block of the solved lesson. Returns whether that worked."""
+    def reset_to_solved_state(self, block: ExerciseBlock) -> bool:
+        """Start a new region and run the solved lesson up to `block`. Return whether that succeeded."""
 
-    def begin(self, block: ExerciseBlock) -> list[str]:
-        """Run the cells before a block's answer, once. Raises StoppedError."""
+    def prepare_block(self, block: ExerciseBlock) -> list[str]:
+        """Run the cells before the block's answer once, and return their failures. Raise CellAbortedError."""
 
     def run_cells(self, cells: Iterable[CodeCell]) -> list[str]:
-        """Run cells one after the other; returns a line for each that failed."""
+        """Run cells in order, and return an error line for each one that failed."""
 
-    def verdict(self, exercise: Exercise, *, wait: bool = False) -> Verdict:
-        """The check's current verdict; with `wait`, after the operations in progress have ended."""
+    def check_exercise(self, exercise: Exercise, *, wait: bool = False) -> Verdict:
+        """Run the exercise's check. With `wait`, retry it until the operations in progress have finished."""
 
     def grader_error(self) -> str:
-        """What has gone wrong in this region through no fault of the learner's; empty if nothing has."""
+        """Return an error in this region that isn't the learner's fault, or "" if there is none."""
 
-    def keep(self, line: dict[str, Any]) -> None:
-        """Keep a result for the report."""
+    def record_result(self, result: dict[str, Any]) -> None:
+        """Add a result to the report."""
 
 
-class _Item(pytest.Item):
-    """An item of a notebook: has a verdict, and a line in the report."""
+class _GradedItem(pytest.Item):
+    """Base class for items that get a verdict and add a result to the report."""
 
     @property
-    def notebook(self) -> Notebook:
-        return cast("Notebook", self.parent)
+    def notebook(self) -> NotebookRunner:
+        return cast("NotebookRunner", self.parent)
 
-    def note(
+    def report_verdict(
         self,
         verdict: Verdict,
         *,
         kind: str,
         points: int,
-        of: int,
+        max_points: int,
         failures: list[str],
         in_doubt: bool = False,
         error: str = "",
         answered: bool = True,
     ) -> None:
-        told = {name: one_line(text) for name, text in verdict.as_dict().items() if isinstance(text, str)}
-        line = {**verdict.as_dict(), **told, "kind": kind, "points": points, "of": of, "cells": failures}
-        line |= {"in_doubt": in_doubt, "error": one_line(error), "answered": answered}
-        self.notebook.keep({"item": self.name, **line})
+        sanitized = {
+            name: sanitize_line(text) for name, text in verdict.as_dict().items() if isinstance(text, str)
+        }
+        result = {
+            **verdict.as_dict(),
+            **sanitized,
+            "kind": kind,
+            "points": points,
+            "of": max_points,
+            "cells": failures,
+        }
+        result |= {"in_doubt": in_doubt, "error": sanitize_line(error), "answered": answered}
+        self.notebook.record_result({"item": self.name, **result})
         path = self.config.option.grade_report
         if path is not None:
-            # At once, in case a later item takes the process with it.
+            # Write the report now, in case a later item crashes the process.
             temporary = path.with_suffix(".new")
-            temporary.write_text(json.dumps(self.config.stash[REPORT], indent=1))
+            temporary.write_text(json.dumps(self.config.stash[REPORT_KEY], indent=1))
             temporary.replace(path)
 
     def repr_failure(self, excinfo: pytest.ExceptionInfo[BaseException], style: Any = None) -> str:
-        """What was seen and expected, without a traceback."""
+        """Format what was seen and expected, without a traceback."""
         error = excinfo.value
-        if isinstance(error, NotGradedError):
-            return f"{self.name}: not graded. {one_line(str(error))}"
+        if isinstance(error, GraderFailedError):
+            return f"{self.name}: not graded. {sanitize_line(str(error))}"
         if not isinstance(error, ExerciseFailedError):
             return str(super().repr_failure(excinfo, style))
         verdict = error.verdict
-        lines = [f"{self.name}: {verdict.name}", f"  seen:     {one_line(verdict.seen)}"]
+        lines = [f"{self.name}: {verdict.name}", f"  seen:     {sanitize_line(verdict.seen)}"]
         lines += [f"  expected: {verdict.expected}"] if verdict.expected else []
         lines += [f"  why:      {verdict.explanation}"] if verdict.explanation else []
         return "\n".join([*lines, *(f"  {failure}" for failure in error.failures)])
@@ -124,31 +132,31 @@ class _Item(pytest.Item):
         return self.path, None, self.name
 
 
-class UnreadableItem(_Item):
+class UnreadableNotebookItem(_GradedItem):
     """An exercise of an unreadable submission, or the whole submission if its lesson is unknown."""
 
-    def __init__(self, *, exercise: Exercise | None, **named: Any) -> None:
-        super().__init__(**named)
+    def __init__(self, *, exercise: Exercise | None, **kwargs: Any) -> None:
+        super().__init__(**kwargs)
         self.exercise = exercise
 
     def runtest(self) -> None:
-        """Never passes."""
-        identifier, of = (self.exercise.id, self.exercise.points) if self.exercise else ("", 0)
+        """Report 0 points and fail."""
+        identifier, max_points = (self.exercise.id, self.exercise.points) if self.exercise else ("", 0)
         verdict = Verdict(
             identifier,
             False,
             UNREADABLE,
-            one_line(self.notebook.trouble),
+            sanitize_line(self.notebook.load_error),
             "A notebook of this lesson, as Jupyter saves it.",
         )
-        self.note(verdict, kind="exercise", points=0, of=of, failures=[])
+        self.report_verdict(verdict, kind="exercise", points=0, max_points=max_points, failures=[])
         raise ExerciseFailedError(verdict, [])
 
 
-class ExerciseItem(_Item):
-    """One exercise of a submission. Earlier failures don't cost it points.
+class ExerciseItem(_GradedItem):
+    """One exercise of a submission. Failures in earlier exercises don't cost it points.
 
-    `follows`: whether it needs what earlier exercises do to the region.
+    `depends_on_earlier` says whether it needs the changes that earlier exercises make to the region.
     """
 
     def __init__(
@@ -158,145 +166,156 @@ class ExerciseItem(_Item):
         exercise: Exercise,
         filled_in: bool,
         answered: bool,
-        follows: bool = True,
-        **named: Any,
+        depends_on_earlier: bool = True,
+        **kwargs: Any,
     ) -> None:
-        super().__init__(**named)
+        super().__init__(**kwargs)
         self.block = block
         self.exercise = exercise
         self.filled_in = filled_in
         self.answered = answered
-        self.follows = follows
+        self.depends_on_earlier = depends_on_earlier
 
     def runtest(self) -> None:
-        """Passes where the check passes. A cell that ended in an error is only noted."""
+        """Pass if the check passes. Errors in cells are only recorded."""
         notebook, exercise = self.notebook, self.exercise
-        verdict, failures = self._try()
+        verdict, failures = self._run_and_check()
         may_earn = self.answered and not self.filled_in
-        if (notebook.unsolved or notebook.given_failed) and self.follows and may_earn and not verdict.passed:
-            if notebook.start_solved(self.block):
-                verdict, failures = self._try()
-            elif self._may_need(notebook.unsolved):
-                verdict = _following(verdict, notebook.unsolved)
+        if (
+            (notebook.first_unsolved or notebook.given_cell_failed)
+            and self.depends_on_earlier
+            and may_earn
+            and not verdict.passed
+        ):
+            if notebook.reset_to_solved_state(self.block):
+                verdict, failures = self._run_and_check()
+            elif self._may_depend_on(notebook.first_unsolved):
+                verdict = _note_earlier_failure(verdict, notebook.first_unsolved)
         error = "" if verdict.passed else self._grader_error(verdict, may_earn=may_earn)
         untouched = not (verdict.passed or self.answered or error)
-        if not (verdict.passed or self._may_need(notebook.unsolved)):
-            notebook.unsolved = exercise.id
+        if not (verdict.passed or self._may_depend_on(notebook.first_unsolved)):
+            notebook.first_unsolved = exercise.id
         if untouched:
-            verdict, failures = Verdict(exercise.id, False, NO_ANSWER, NOT_ANSWERED), []
+            verdict, failures = Verdict(exercise.id, False, NO_ANSWER, NO_ANSWER_MESSAGE), []
         elif verdict.passed and self.filled_in:
             seen, expected = "A checkpoint filled in this answer.", "An answer of your own."
             verdict = Verdict(exercise.id, False, BY_CHECKPOINT, seen, expected)
-        of = exercise.points
-        self.note(
+        max_points = exercise.points
+        self.report_verdict(
             verdict,
             kind="exercise",
-            points=of if verdict.passed else 0,
-            of=of,
+            points=max_points if verdict.passed else 0,
+            max_points=max_points,
             failures=failures,
             in_doubt=notebook.in_doubt and may_earn and not verdict.passed,
             error=error,
             answered=not untouched,
         )
         if error:
-            raise NotGradedError(error)
+            raise GraderFailedError(error)
         if not verdict.passed:
             raise ExerciseFailedError(verdict, failures)
 
-    def _may_need(self, earlier: str) -> bool:
-        """Whether it may depend on this exercise, if that is one: no core exercise depends on an extra."""
-        extras = extras_of(self.exercise.lesson)
+    def _may_depend_on(self, earlier: str) -> bool:
+        """Return whether this exercise may depend on `earlier`, which may be "". Core exercises never depend on
+        extras.
+        """
+        extras = extra_exercise_ids(self.exercise.lesson)
         return bool(earlier) and (self.exercise.id in extras or earlier not in extras)
 
     def _grader_error(self, verdict: Verdict, *, may_earn: bool) -> str:
-        """Why a failed verdict is no grade; empty if it is one."""
+        """Return why a failed verdict can't count as a grade, or "" if it can."""
         if not may_earn:
-            # After an unsolved exercise, a check may miss what it takes for granted. Nothing could be earned anyway.
-            return verdict.seen if verdict.name == CHECK_CRASHED and not self.notebook.unsolved else ""
+            # After an unsolved exercise, a check may crash on missing preconditions. No points were possible anyway.
+            return verdict.seen if verdict.name == CHECK_CRASHED and not self.notebook.first_unsolved else ""
         return verdict.seen if verdict.name in (CHECK_CRASHED, REGION_GONE) else self.notebook.grader_error()
 
-    def _try(self) -> tuple[Verdict, list[str]]:
-        """The verdict on the answer in the region as it is, and what went wrong in its cells."""
+    def _run_and_check(self) -> tuple[Verdict, list[str]]:
+        """Run the answer in the current region. Return the verdict and the errors of its cells."""
         notebook, block = self.notebook, self.block
         notebook.in_doubt = False
         failures: list[str] = []
         try:
-            failures += notebook.begin(block)
+            failures += notebook.prepare_block(block)
             failures += notebook.run_cells([*block.answer, *block.after_answer])
-            verdict = notebook.verdict(self.exercise, wait=self.answered)
+            verdict = notebook.check_exercise(self.exercise, wait=self.answered)
             if verdict.passed:
-                failures += self._go_on()
+                failures += self._run_cells_below()
             elif block.retry_cells:
                 failures += notebook.run_cells([*block.retry_cells, *block.after_answer])
-                verdict = notebook.verdict(self.exercise, wait=True)
-        except StoppedError as error:
-            verdict = _stopped(self.exercise, error)
+                verdict = notebook.check_exercise(self.exercise, wait=True)
+        except CellAbortedError as error:
+            verdict = _aborted_verdict(self.exercise, error)
         if verdict.passed and failures and not self.answered:
-            verdict = Verdict(self.exercise.id, False, CELL_FAILED, failures[0], NO_ERROR)
+            verdict = Verdict(self.exercise.id, False, CELL_FAILED, failures[0], EXPECTED_NO_ERROR)
         return verdict, failures
 
-    def _go_on(self) -> list[str]:
-        """Run the cells below a check that has passed: later answers may need them, but this one has its point."""
+    def _run_cells_below(self) -> list[str]:
+        """Run the cells below a passed check. Later answers may need them, but they can't cost this one its points."""
         try:
             return self.notebook.run_cells(self.block.below_check)
-        except StoppedError as error:
+        except CellAbortedError as error:
             return [str(error)]
 
 
-def _following(verdict: Verdict, unsolved: str) -> Verdict:
-    """A verdict on an exercise that wasn't tried on its own."""
-    why = f"Perhaps this only follows from {unsolved}, which isn't solved."
-    return replace(verdict, explanation=f"{why} {verdict.explanation}".rstrip())
+def _note_earlier_failure(verdict: Verdict, unsolved: str) -> Verdict:
+    """Add to the explanation that the failure may result from the exercise `unsolved`."""
+    note = f"Perhaps this only follows from {unsolved}, which isn't solved."
+    return replace(verdict, explanation=f"{note} {verdict.explanation}".rstrip())
 
 
-class WrongItem(_Item):
-    """A known wrong answer, or the answer as it was handed out, tried in the place of the solution."""
+class WrongAnswerItem(_GradedItem):
+    """Runs a known wrong answer, or the unanswered cell, in place of the solution."""
 
     def __init__(
-        self, *, block: ExerciseBlock, exercise: Exercise, mistake: str, wrong: Wrong, **named: Any
+        self, *, block: ExerciseBlock, exercise: Exercise, mistake: str, wrong: Wrong, **kwargs: Any
     ) -> None:
-        super().__init__(**named)
+        super().__init__(**kwargs)
         self.block = block
         self.exercise = exercise
         self.mistake = mistake
         self.wrong = wrong
 
     def runtest(self) -> None:
-        """Passes where the check fails with this mistake's name, and the way back works."""
+        """Pass if the check fails with this mistake's name and the undo cell succeeds."""
         notebook, wrong = self.notebook, self.wrong
         failures: list[str] = []
-        back: list[str] = []
+        undo_failures: list[str] = []
         try:
-            failures += notebook.begin(self.block)
+            failures += notebook.prepare_block(self.block)
             failures += notebook.run_cells([CodeCell(wrong.source, "wrong answer", self.exercise.id)])
             failures += notebook.run_cells(self.block.after_answer)
-            verdict = notebook.verdict(self.exercise)
-            back += notebook.run_cells([CodeCell(wrong.undo, "undo", self.exercise.id)] if wrong.undo else [])
-        except StoppedError as error:
-            verdict = _stopped(self.exercise, error)
+            verdict = notebook.check_exercise(self.exercise)
+            undo_failures += notebook.run_cells(
+                [CodeCell(wrong.undo, "undo", self.exercise.id)] if wrong.undo else []
+            )
+        except CellAbortedError as error:
+            verdict = _aborted_verdict(self.exercise, error)
         kind = UNTOUCHED if self.mistake == UNTOUCHED else "wrong"
-        self.note(verdict, kind=kind, points=0, of=0, failures=[*failures, *back])
+        self.report_verdict(verdict, kind=kind, points=0, max_points=0, failures=[*failures, *undo_failures])
         if verdict.passed:
             verdict = Verdict(
-                self.exercise.id, False, WRONG_PASSED, verdict.seen, f"It fails: {self.mistake}."
+                self.exercise.id, False, WRONG_ANSWER_PASSED, verdict.seen, f"It fails: {self.mistake}."
             )
-        broken = verdict.name in (WRONG_PASSED, CHECK_CRASHED, REGION_GONE)
-        if broken or back or self.mistake not in (UNTOUCHED, verdict.name):
-            raise ExerciseFailedError(verdict, [*failures, *back])
+        broken = verdict.name in (WRONG_ANSWER_PASSED, CHECK_CRASHED, REGION_GONE)
+        if broken or undo_failures or self.mistake not in (UNTOUCHED, verdict.name):
+            raise ExerciseFailedError(verdict, [*failures, *undo_failures])
 
 
-class RestItem(_Item):
-    """The cells after the last check: they run, and no verdict depends on them."""
+class TrailingCellsItem(_GradedItem):
+    """The cells after the last check. They are run, but no verdict depends on them."""
 
-    def __init__(self, *, block: ExerciseBlock, **named: Any) -> None:
-        super().__init__(**named)
+    def __init__(self, *, block: ExerciseBlock, **kwargs: Any) -> None:
+        super().__init__(**kwargs)
         self.block = block
 
     def runtest(self) -> None:
-        """Passes where no cell ends in an error."""
+        """Pass if no cell raises an error."""
         try:
-            failures = self.notebook.begin(self.block)
-        except StoppedError as error:
+            failures = self.notebook.prepare_block(self.block)
+        except CellAbortedError as error:
             failures = [str(error)]
         if failures:
-            raise ExerciseFailedError(Verdict("", False, CELL_FAILED, failures[0], NO_ERROR), failures)
+            raise ExerciseFailedError(
+                Verdict("", False, CELL_FAILED, failures[0], EXPECTED_NO_ERROR), failures
+            )

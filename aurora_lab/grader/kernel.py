@@ -1,4 +1,4 @@
-"""The kernel in which a submission runs: nbval's, but confined, and without long waits for dead or noisy ones."""
+"""The client for a submission's sandboxed kernel. Unlike nbval's, it fails fast if the kernel dies or floods it."""
 
 from __future__ import annotations
 
@@ -17,36 +17,36 @@ from jupyter_client.blocking.client import BlockingKernelClient
 from nbval.kernel import RunningKernel  # type: ignore[import-untyped]
 
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
-from aurora_lab.grader.confinement import Confined
+from aurora_lab.grader.sandbox.base import SandboxedProcess
 
-LOOK_SECONDS = 0.25
-"""How often a silent kernel is looked at."""
-START_SECONDS = 60.0
-BUSY = 1.5
-"""The machine may be why a cell isn't done if that took so many times as long as a quiet one would be given."""
-COMPUTING = 0.75
-"""The part of its time for which a cell that only computes has had a processor."""
-LONGEST_SOCKET_FOLDER = 98
-"""Bytes: a Unix socket's path has 103 at most on macOS, and those in the folder have names of four, as `/k-1`."""
-LOUD_BYTES = 10_000_000
-"""What one cell may print and display."""
-MESSAGE_BYTES = 300
-"""The least that a message counts."""
-KEPT_CHARACTERS = 10_000
-"""The part of an output that is kept: nobody reads more."""
+POLL_SECONDS = 0.25
+"""How often to check that a silent kernel is alive."""
+START_TIMEOUT_SECONDS = 60.0
+BUSY_LOAD_FACTOR = 1.5
+"""If load stretched a cell's timeout by this factor, the machine may be why the cell didn't finish."""
+CPU_BOUND_FRACTION = 0.75
+"""A cell is CPU-bound if its CPU time is at least this fraction of its timeout."""
+MAX_SOCKET_FOLDER_BYTES = 98
+"""macOS limits a Unix socket's path to 103 bytes, and names such as `/k-1` add four to the folder's."""
+MAX_OUTPUT_BYTES = 10_000_000
+"""The limit for one cell's output."""
+MESSAGE_OVERHEAD_BYTES = 300
+"""Each message counts this much in addition to its text."""
+MAX_STORED_CHARACTERS = 10_000
+"""Longer outputs are truncated."""
 CHANNELS = ("shell_port", "iopub_port", "stdin_port", "control_port", "hb_port")
 
 
 class KernelDiedError(Exception):
-    """The kernel's process ended while a cell ran, or before."""
+    """The kernel's process exited before or while a cell ran."""
 
 
-class TooLoudError(Exception):
-    """A cell printed more than is reasonable."""
+class OutputLimitError(Exception):
+    """A cell's output exceeded MAX_OUTPUT_BYTES."""
 
 
-def write_connection(folder: Path) -> Path:
-    """A connection file in the kernel's own folder: Unix sockets beside it. Returns its path."""
+def write_connection_file(folder: Path) -> Path:
+    """Write a Jupyter connection file for Unix sockets in `folder`, and return its path."""
     file = folder / "connection.json"
     connection: dict[str, Any] = {
         **{name: number for number, name in enumerate(CHANNELS, 1)},
@@ -61,7 +61,7 @@ def write_connection(folder: Path) -> Path:
 
 
 def kernel_command(connection: Path, aws_socket: Path) -> list[str]:
-    """The command that runs a kernel of this Python, and beside it the AWS CLI's server."""
+    """Return the command that runs a kernel and its AWS CLI server with this Python."""
     return [
         sys.executable,
         "-P",
@@ -73,16 +73,16 @@ def kernel_command(connection: Path, aws_socket: Path) -> list[str]:
 
 
 class GradingKernel(RunningKernel):  # type: ignore[misc]
-    """A running kernel. Remembers the last reply, which says `error` where nbval sees nothing."""
+    """A running sandboxed kernel. It keeps the last reply, which shows errors that nbval misses."""
 
-    def __init__(self, confined: Confined, connection: Any) -> None:
-        """Wait until it answers. Raises KernelDiedError."""
+    def __init__(self, process: SandboxedProcess, connection: Any) -> None:
+        """Connect and wait until the kernel responds. Raise KernelDiedError if it doesn't."""
         self.reply: dict[str, Any] = {}
-        self.computed = self.held_up = False
-        """Whether the last cell that ran out of time did nothing but compute, and whether the machine was busy then."""
-        self.confined = confined
+        self.was_cpu_bound = self.was_machine_busy = False
+        """These two describe the last cell that timed out."""
+        self.process = process
         self._outputs: deque[Any] = deque()
-        self._loud = 0
+        self._output_bytes = 0
         self.kc: Any = BlockingKernelClient()
         self.kc.load_connection_info(connection)
         self.kc.start_channels(stdin=False, hb=False)
@@ -93,74 +93,78 @@ class GradingKernel(RunningKernel):  # type: ignore[misc]
             raise
 
     def _await_ready(self) -> None:
-        """Wait until the kernel answers, and its outputs reach us, too."""
-        patience = StallTimeout(START_SECONDS)
+        """Wait until the kernel replies and its output channel is connected."""
+        stall_timeout = StallTimeout(START_TIMEOUT_SECONDS)
         with contextlib.suppress(Empty):
-            while not patience.expired():
+            while not stall_timeout.expired():
                 request = self.kc.kernel_info()
-                self.await_reply(request, timeout=START_SECONDS)
+                self.await_reply(request, timeout=START_TIMEOUT_SECONDS)
                 with contextlib.suppress(Empty):
                     self.await_idle(request, timeout=1)
                     return
-        raise KernelDiedError(f"The kernel gave no answer within {START_SECONDS:g} seconds.")
+        raise KernelDiedError(f"The kernel gave no answer within {START_TIMEOUT_SECONDS:g} seconds.")
 
     def execute_cell_input(self, cell_input: str, allow_stdin: bool | None = None) -> Any:
-        self._loud = 0
+        self._output_bytes = 0
         self._outputs.clear()
         self.reply = {}
-        self.computed = self.held_up = False
+        self.was_cpu_bound = self.was_machine_busy = False
         return super().execute_cell_input(cell_input, allow_stdin)
 
     def get_message(self, stream: str, timeout: float | None = None) -> Any:
-        """The next message of a channel.
+        """Return the next message of a channel.
 
-        Raises Empty after `timeout` seconds of a quiet machine, KernelDiedError and TooLoudError at once.
+        Raise Empty after `timeout` seconds, stretched by the load factor. Raise KernelDiedError and OutputLimitError
+        at once.
         """
-        patience = None if timeout is None else StallTimeout(timeout)
-        look = LOOK_SECONDS if timeout is None else max(0.01, min(LOOK_SECONDS, timeout))
+        stall_timeout = None if timeout is None else StallTimeout(timeout)
+        poll_seconds = POLL_SECONDS if timeout is None else max(0.01, min(POLL_SECONDS, timeout))
         while True:
             if stream == "iopub" and self._outputs:
                 return self._outputs.popleft()
             try:
                 if stream == "iopub":
-                    return self._weighed(self.kc.get_iopub_msg(timeout=look))
-                # Take its outputs meanwhile, so that they don't pile up.
-                self._take_outputs()
-                return self.kc.get_shell_msg(timeout=look)
+                    return self._count_and_truncate(self.kc.get_iopub_msg(timeout=poll_seconds))
+                # Drain the outputs while waiting, so that they don't pile up.
+                self._drain_outputs()
+                return self.kc.get_shell_msg(timeout=poll_seconds)
             except Empty:
                 if not self.is_alive():
-                    raise KernelDiedError(self.confined.ended_by()) from None
-                if patience and patience.expired():
+                    raise KernelDiedError(self.process.exit_reason()) from None
+                if stall_timeout and stall_timeout.expired():
                     raise
 
-    def _take_outputs(self) -> None:
-        until = monotonic() + LOOK_SECONDS
+    def _drain_outputs(self) -> None:
+        deadline = monotonic() + POLL_SECONDS
         with contextlib.suppress(Empty):
-            while monotonic() < until:
-                self._outputs.append(self._weighed(self.kc.get_iopub_msg(timeout=0)))
+            while monotonic() < deadline:
+                self._outputs.append(self._count_and_truncate(self.kc.get_iopub_msg(timeout=0)))
 
-    def _weighed(self, message: Any) -> Any:
-        """Count a message, and shorten its texts. Raises TooLoudError."""
+    def _count_and_truncate(self, message: Any) -> Any:
+        """Add a message to the cell's output size and truncate its texts. Raise OutputLimitError over the limit."""
         content = message["content"]
-        texts = [content, *(item for item in content.values() if isinstance(item, dict))]
-        for holder in texts:
-            for name, value in holder.items():
+        mappings = [content, *(item for item in content.values() if isinstance(item, dict))]
+        for mapping in mappings:
+            for name, value in mapping.items():
                 if isinstance(value, str):
-                    self._loud += len(value)
-                    holder[name] = value[:KEPT_CHARACTERS]
-        self._loud += MESSAGE_BYTES
-        if self._loud > LOUD_BYTES:
-            raise TooLoudError(f"It printed more than {LOUD_BYTES // 1_000_000} MB and was stopped.")
+                    self._output_bytes += len(value)
+                    mapping[name] = value[:MAX_STORED_CHARACTERS]
+        self._output_bytes += MESSAGE_OVERHEAD_BYTES
+        if self._output_bytes > MAX_OUTPUT_BYTES:
+            raise OutputLimitError(
+                f"It printed more than {MAX_OUTPUT_BYTES // 1_000_000} MB and was stopped."
+            )
         return message
 
     def await_reply(self, msg_id: str, timeout: float | None = None) -> None:
-        """Wait for the reply to a request and keep it. Raises Empty, KernelDiedError, TooLoudError.
+        """Wait for the reply to a request and store it. Raise Empty, KernelDiedError or OutputLimitError.
 
-        `timeout` counts as long as the machine has time for us. A cell that only computes also ends once it has had as
-        many seconds of a processor, however many others want one.
+        `timeout` is stretched by the load factor. A CPU-bound cell times out once it has used about that much CPU
+        time,
+        whatever the load.
         """
-        began, before = monotonic(), None
-        patience = StallTimeout(timeout or 0.0)
+        started_at, cpu_before = monotonic(), None
+        stall_timeout = StallTimeout(timeout or 0.0)
         while True:
             with contextlib.suppress(Empty):
                 message = self.get_message("shell", timeout=min(timeout or 1.0, 1.0))
@@ -169,40 +173,40 @@ class GradingKernel(RunningKernel):  # type: ignore[misc]
                     return
             if timeout is None:
                 continue
-            if before is None:  # most cells are done before anybody has to ask
-                before = self.confined.computed()
-            ends, lasted = patience.expired(), monotonic() - began
-            if lasted >= timeout:
-                self.computed = self.confined.computed() - before >= COMPUTING * timeout
-                self.held_up = lasted >= BUSY * timeout
-                if ends or self.computed:
+            if cpu_before is None:  # measured lazily, since most cells finish before this
+                cpu_before = self.process.cpu_seconds()
+            expired, elapsed = stall_timeout.expired(), monotonic() - started_at
+            if elapsed >= timeout:
+                self.was_cpu_bound = self.process.cpu_seconds() - cpu_before >= CPU_BOUND_FRACTION * timeout
+                self.was_machine_busy = elapsed >= BUSY_LOAD_FACTOR * timeout
+                if expired or self.was_cpu_bound:
                     raise Empty
 
     def is_alive(self) -> bool:
-        return self.confined.alive()
+        return self.process.is_alive()
 
     def interrupt(self) -> None:
         self.kc.control_channel.send(self.kc.session.msg("interrupt_request", {}))
 
     def stop(self) -> None:
-        """End the kernel, dead or alive, and release its resources. May be called twice."""
+        """Kill the kernel if it is alive, and release its resources. May be called twice."""
         if self.kc is not None:
             client, self.kc = self.kc, None
             client.stop_channels()
-        self.confined.end()
+        self.process.terminate()
 
     close = stop
 
-    def failure(self) -> str:
-        """The error in the last reply, on one line; empty if there was none."""
+    def last_error(self) -> str:
+        """Return the error of the last reply as one line, or "" if it succeeded."""
         if self.reply.get("status") == "ok":
             return ""
         name = self.reply.get("ename", self.reply.get("status", "It gave no reply"))
-        return one_line(f"{name}: {self.reply.get('evalue', '')}".strip(": "))
+        return sanitize_line(f"{name}: {self.reply.get('evalue', '')}".strip(": "))
 
 
-def one_line(text: str, longest: int = 400) -> str:
-    """A learner's text as it may stand in a report: no control characters, one line, not too long."""
-    bare = re.sub(r"\x1b\[[0-9;]*[A-Za-z]", "", text[: 4 * longest])
-    line = " ".join("".join(item if item.isprintable() else " " for item in bare).split())
-    return line if len(line) <= longest else f"{line[: longest - 1]}…"
+def sanitize_line(text: str, max_length: int = 400) -> str:
+    """Make untrusted text safe for a report: one line of limited length, without control characters."""
+    uncolored = re.sub(r"\x1b\[[0-9;]*[A-Za-z]", "", text[: 4 * max_length])
+    line = " ".join("".join(character if character.isprintable() else " " for character in uncolored).split())
+    return line if len(line) <= max_length else f"{line[: max_length - 1]}…"

@@ -1,4 +1,4 @@
-"""The kernel of a submission, and beside it the AWS CLI, loaded once: `python -P -m … CONNECTION AWS_SOCKET`."""
+"""Runs a submission's kernel and its AWS CLI server: `python -P -m … CONNECTION AWS_SOCKET`."""
 
 from __future__ import annotations
 
@@ -7,41 +7,43 @@ import sys
 
 from aurora_lab.grader import aws_server
 
-PACED = "aurora_lab.grader.paced_output.PacedStream"
-"""By name: the AWS CLI's server has no use for ipykernel."""
+OUTPUT_STREAM_CLASS = "aurora_lab.grader.paced_output.BackpressureStream"
+"""A dotted name instead of an import, because the AWS CLI server doesn't need ipykernel."""
 
 
-def load_more() -> None:
-    """Load what each kernel and its companion would load for their first call to the region."""
-    import boto3  # type: ignore[import-untyped] # noqa: PLC0415 - a kernel that is not forked imports them when it asks
+def preload() -> None:
+    """Load what the kernel and the AWS CLI server need for their first API call. The fork server calls this."""
+    import boto3  # type: ignore[import-untyped] # noqa: PLC0415 - a kernel that isn't forked imports these on first use
     import botocore.session  # noqa: PLC0415
 
     from aurora_lab.course import region_view  # noqa: PLC0415
 
-    aws_server.load()
-    aws_server.make(region_view.botocore_session())
-    # So `boto3.client` finds what botocore has read by now. This session has no other settings yet.
-    learners = botocore.session.Session()
-    learners.register_component("data_loader", region_view.botocore_session().get_component("data_loader"))
-    boto3.setup_default_session(botocore_session=learners)
+    aws_server.load_cli()
+    aws_server.warm_up_session(region_view.botocore_session())
+    # Let `boto3.client` reuse the service models that are loaded by now. The session has no other settings yet.
+    default_session = botocore.session.Session()
+    default_session.register_component(
+        "data_loader", region_view.botocore_session().get_component("data_loader")
+    )
+    boto3.setup_default_session(botocore_session=default_session)
 
 
 def main(arguments: list[str]) -> None:
-    """Run the kernel; does not return before it ends."""
+    """Run the kernel until it exits."""
     connection, aws_socket = arguments
     if os.fork() == 0:
         aws_server.main(aws_socket)
         os._exit(0)
-    # Python's -P keeps a learner's files out of what is imported so far; their own cells may import them.
-    packages = [place for place, path in enumerate(sys.path) if path.endswith("-packages")]
+    # -P kept the learner's files from shadowing the imports so far. The learner's cells may import them.
+    packages = [index for index, path in enumerate(sys.path) if path.endswith("-packages")]
     sys.path.insert(packages[0] if packages else 0, "")
-    from ipykernel import kernelapp  # noqa: PLC0415 - the companion has no use for it
+    from ipykernel import kernelapp  # noqa: PLC0415 - the AWS CLI server doesn't need it
 
     kernelapp.launch_new_instance(
         argv=[
             "-f",
             connection,
-            f"--IPKernelApp.outstream_class={PACED}",
+            f"--IPKernelApp.outstream_class={OUTPUT_STREAM_CLASS}",
             "--HistoryManager.hist_file=:memory:",
         ]
     )

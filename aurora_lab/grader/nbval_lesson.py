@@ -1,7 +1,8 @@
-"""A lesson under `pytest --nbval` or `--nbval-lax`: each cell is a test, as always with nbval.
+"""Runs a lesson under `pytest --nbval` or `--nbval-lax`, where each cell is a test.
 
-The cells run from top to bottom in a temporary region, and a check that fails makes its cell fail. Outputs aren't
-compared unless a cell asks for it with `# NBVAL_CHECK_OUTPUT`: host names, ports and times differ in every region.
+The cells run from top to bottom in a temporary region, and a failed check fails its cell. Outputs are compared only
+in
+cells marked `# NBVAL_CHECK_OUTPUT`, because host names, ports and times differ in every region.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from typing import Any
 
-from aurora_lab.course import light_schema  # noqa: F401 - before what imports jsonschema
+from aurora_lab.course import light_schema  # noqa: F401 - must precede any import of jsonschema
 
 # isort: split
 
@@ -32,18 +33,18 @@ from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
 from aurora_lab.emulator.runtime.environment import isolated_environment, use_environment
 from aurora_lab.grader.fresh_region import fresh_region
-from aurora_lab.grader.keys import HAS_RESULT, ITEM_PLACES
-from aurora_lab.grader.pending import Waiter
+from aurora_lab.grader.stash_keys import HAS_RESULT_KEY, POSITION_KEY
+from aurora_lab.grader.waiter import OperationWaiter
 
-ONLY_A_CHECK = re.compile(r"""\s*lab\.check\(["'](\d\d\.\d+)["']\)\s*""")
-OUTPUT_SECONDS = 60
-"""How long a cell's outputs may take after its reply. nbval's five seconds are too few on a busy machine."""
+CHECK_CELL_PATTERN = re.compile(r"""\s*lab\.check\(["'](\d\d\.\d+)["']\)\s*""")
+OUTPUT_TIMEOUT_SECONDS = 60
+"""How long to wait for a cell's outputs after its reply. nbval's five seconds are too short on a busy machine."""
 
 
-class LessonFile(IPyNbFile):  # type: ignore[misc]
-    """nbval's collector for a notebook of the course."""
+class NbvalLessonCollector(IPyNbFile):  # type: ignore[misc]
+    """nbval's collector, adapted to a lesson notebook."""
 
-    def collect(self) -> Iterator[LessonCell]:
+    def collect(self) -> Iterator[NbvalLessonCell]:
         try:
             self.nb = notebooks.read(self.path)
         except NotebookError as error:
@@ -54,18 +55,18 @@ class LessonFile(IPyNbFile):  # type: ignore[misc]
             )
         self.nb.metadata["kernelspec"] = {
             "name": CURRENT_ENV_KERNEL_NAME
-        }  # unless --nbval-kernel-name names one
-        self.cells: list[LessonCell] = []
+        }  # --nbval-kernel-name overrides this
+        self.cells: list[NbvalLessonCell] = []
         for number, cell in enumerate(cell for cell in self.nb.cells if cell.cell_type == "code"):
             if cell.setdefault("execution_count", None) is None:
-                cell.outputs = []  # nbval refuses the sample card below a check that hasn't run
+                cell.outputs = []  # nbval rejects the sample card below a check that hasn't run
             options = defaultdict(
                 bool, [*find_metadata_tags(cell.metadata), *find_comment_markers(cell.source)]
             )
-            item = LessonCell.from_parent(
+            item = NbvalLessonCell.from_parent(
                 self, name=f"Cell {number}", cell_num=number, cell=cell, options=options
             )
-            item.stash[ITEM_PLACES], item.stash[HAS_RESULT] = number, False
+            item.stash[POSITION_KEY], item.stash[HAS_RESULT_KEY] = number, False
             self.cells.append(item)
             yield item
 
@@ -73,9 +74,9 @@ class LessonFile(IPyNbFile):  # type: ignore[misc]
         options = self.config.option
         self.outcomes: list[BaseException | None] = []
         self.timed_out = False
-        self._region = ExitStack()
+        self._region_stack = ExitStack()
         try:
-            region = self._region.enter_context(
+            region = self._region_stack.enter_context(
                 fresh_region(options.grade_scale or DEFAULT_SCALE, options.grade_runtime)
             )
         except RegionError as error:
@@ -83,25 +84,25 @@ class LessonFile(IPyNbFile):  # type: ignore[misc]
         # nbval's kernel inherits this process's environment.
         with use_environment({**region.environment(), CHECK_MODE_ENV_VAR: "raise"}):
             super().setup()
-        self._home, self.waiter = region.home, Waiter(RegionView.from_home(region.home))
+        self._home, self.waiter = region.home, OperationWaiter(RegionView.from_home(region.home))
         self._prepare_region()
 
     def teardown(self) -> None:
-        with self._region:
+        with self._region_stack:
             super().teardown()
 
     def passes_after_waiting(self, exercise: str) -> bool:
-        """Whether a failed check passes once the operations that are under way have ended."""
+        """Return whether a failed check passes once the operations in progress have finished."""
         if self._lesson is None or exercise not in self._lesson.exercises:
             return False
         evidence = LessonRecord(self._home, self._lesson.id).entry(exercise).get("evidence", {})
         with isolated_environment():
-            return self.waiter.judge(self._lesson[exercise], evidence).passed
+            return self.waiter.check_with_retries(self._lesson[exercise], evidence).passed
 
     def _prepare_region(self) -> None:
-        """Run the cell that makes what the lesson starts from, if it has one."""
+        """Run the lesson's setup cell, if it has one."""
         self._lesson: Lesson | None = None
-        with suppress(CourseError):  # the check's own cell says what is wrong
+        with suppress(CourseError):  # the check's own cell reports the error
             self._lesson = load_lesson(find_places().checks_path(detect_lesson(self.nb, self.path.name)))
         if self._lesson and self._lesson.setup_cell:
             cell = notebooks.new_code_cell(self._lesson.setup_cell, "begin")
@@ -110,30 +111,30 @@ class LessonFile(IPyNbFile):  # type: ignore[misc]
             ).runtest()
 
 
-class LessonCell(IPyNbCell):  # type: ignore[misc]
-    """A cell that first runs those above it, if `-k`, `--last-failed` or pytest-xdist have left them out."""
+class NbvalLessonCell(IPyNbCell):  # type: ignore[misc]
+    """A cell that first runs the cells above it if `-k`, `--last-failed` or pytest-xdist deselected them."""
 
-    parent: LessonFile
+    parent: NbvalLessonCollector
 
     def runtest(self) -> None:
         outcomes = self.parent.outcomes
         for cell in self.parent.cells[len(outcomes) : self.cell_num + 1]:
-            outcomes.append(cell.run_once())
+            outcomes.append(cell.run_with_check_retry())
         if (error := outcomes[self.cell_num]) is not None:
             raise error
 
-    def run_once(self) -> BaseException | None:
-        """Run the cell, and return why it failed or was skipped."""
-        error = self._attempt()
-        # A learner pauses between cells, and runs a check again. Without that, an answer would need a waiter.
-        if check := ONLY_A_CHECK.fullmatch(self.cell.source):
-            if error and self.parent.passes_after_waiting(check[1]):
-                error = self._attempt()
+    def run_with_check_retry(self) -> BaseException | None:
+        """Run the cell, and return the exception if it failed or was skipped."""
+        error = self._run_and_catch()
+        # A learner pauses between cells and reruns a failed check. Without that, every answer would need a waiter.
+        if match := CHECK_CELL_PATTERN.fullmatch(self.cell.source):
+            if error and self.parent.passes_after_waiting(match[1]):
+                error = self._run_and_catch()
             self.parent.waiter.wait_until_idle()
         return error
 
-    def _attempt(self) -> BaseException | None:
-        self.output_timeout = OUTPUT_SECONDS
+    def _run_and_catch(self) -> BaseException | None:
+        self.output_timeout = OUTPUT_TIMEOUT_SECONDS
         try:
             super().runtest()
         except (Exception, pytest.skip.Exception) as error:
@@ -141,7 +142,7 @@ class LessonCell(IPyNbCell):  # type: ignore[misc]
         return None
 
     def repr_failure(self, excinfo: pytest.ExceptionInfo[BaseException], style: Any = None) -> Any:  # noqa: ARG002
-        """For a check, only its card, whose first line pytest repeats in its summary."""
+        """For a failed check, report only its card. pytest repeats the card's first line in its summary."""
         errors = [
             output for output in self.test_outputs or () if output.get("ename") == CheckFailedError.__name__
         ]

@@ -1,23 +1,23 @@
-"""Sends what a graded cell prints no faster than it's taken, so that it can't pile up in the kernel's memory."""
+"""Applies backpressure to a graded cell's output, so that it can't pile up in the kernel's memory."""
 
 from __future__ import annotations
 
 from ipykernel.iostream import OutStream
 
-UNSENT_CHARACTERS = 500_000
-"""The limit for unsent output. ZeroMQ's queue holds 1,000 messages, which then fit into a kernel's memory."""
+MAX_UNSENT_CHARACTERS = 500_000
+"""ZeroMQ queues up to 1,000 messages. At this size, they all fit into a kernel's memory."""
 
 
-class PacedStream(OutStream):
-    """Standard output or error of a kernel. ipykernel's own takes all that is written within 0.2 s as one message."""
+class BackpressureStream(OutStream):
+    """A kernel's stdout or stderr. ipykernel's own stream batches 0.2 s of writes into one message of any size."""
 
-    _unsent = 0
+    _unsent_characters = 0
 
     def write(self, string: str) -> int:
-        """Write, and wait until earlier output is sent if there is much of it."""
+        """Write `string`, and block for a flush if too much output is unsent."""
         written = super().write(string) or 0
-        self._unsent += len(string)
-        if self._unsent > UNSENT_CHARACTERS:
-            self._unsent = 0
+        self._unsent_characters += len(string)
+        if self._unsent_characters > MAX_UNSENT_CHARACTERS:
+            self._unsent_characters = 0
             self.flush()  # type: ignore[no-untyped-call]
         return written

@@ -1,10 +1,14 @@
-"""A pytest plugin on top of nbval: `pytest --grade NOTEBOOK…`, and lessons under nbval's own options.
+"""A pytest plugin on top of nbval that adds `pytest --grade NOTEBOOK…` and runs lessons under nbval's options.
 
-For the latter, see `grader/nbval_lesson.py`. With `--grade`, each exercise is one item, named by its id and title. The
-cells are the lesson's own with the learner's answers put in (`restore`); nbval runs them, confined, in a kernel whose
-region is fresh; the verdict is made here, in pytest's process, from what that region shows. With `--prove` the notebook
-is a solved one, and before each solution the answer as it was handed out and every known wrong answer are tried: each
-must fail, a wrong one by the name of its own mistake.
+With `--grade`, each exercise is one test item, named by its id and title. The grader inserts the learner's answers
+into the lesson's original cells, and nbval runs them in a sandboxed kernel against a fresh region. The checks run in
+pytest's process and inspect that region.
+
+With `--prove`, the notebook must be a solved one. Before each solution, the grader tries the unanswered cell and
+every
+known wrong answer. Each must fail, and a wrong answer must fail with its own mistake's name.
+
+For nbval's own options, see `nbval_lesson.py`.
 """
 
 from __future__ import annotations
@@ -18,58 +22,62 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.grader.keys import HAS_RESULT, ITEM_PLACES, REPORT
+from aurora_lab.grader.stash_keys import HAS_RESULT_KEY, POSITION_KEY, REPORT_KEY
 
-NBVAL_CELL_SECONDS, CELL_SECONDS = 2000, 30
-"""The default limits for a cell: nbval's own, and ours."""
-CHECKS_OF_LESSON = re.compile(r"/checks/lesson_(\d\d)\b")
-LESSONS_UNDER_NBVAL = pytest.StashKey[bool]()
+NBVAL_CELL_TIMEOUT_SECONDS, CELL_TIMEOUT_SECONDS = 2000, 30
+"""The default cell timeouts of nbval and of the grader."""
+CHECKS_PATH_PATTERN = re.compile(r"/checks/lesson_(\d\d)\b")
+HAS_NBVAL_LESSONS_KEY = pytest.StashKey[bool]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup("aurora-lab", "grading of Aurora lessons")
-    group.addoption("--grade", action="store_true", help="grade notebooks of lessons, one item an exercise")
+    group.addoption("--grade", action="store_true", help="grade lesson notebooks, with one test per exercise")
     group.addoption("--prove", action="store_true", help="with --grade: try every known wrong answer too")
-    group.addoption("--no-wrong-answers", action="store_true", help="with --prove: without them")
-    group.addoption("--grade-lesson", default="", help="the lesson's number, whatever a notebook says")
-    group.addoption("--grade-until", default="", help="the last exercise to grade, as 05.2")
+    group.addoption(
+        "--no-wrong-answers", action="store_true", help="with --prove: skip the known wrong answers"
+    )
+    group.addoption("--grade-lesson", default="", help="the lesson's number, overriding the notebook's")
+    group.addoption("--grade-until", default="", help="the last exercise to grade, such as 05.2")
     group.addoption("--grade-without-solutions", action="store_true", help="never start from solutions/")
     group.addoption("--grade-report", type=Path, help="write the results to this file, as JSON")
-    group.addoption("--grade-scale", type=float, help="the lab clock's scale (else 100)")
+    group.addoption("--grade-scale", type=float, help="the lab clock's scale (default: 100)")
     group.addoption("--grade-runtime", default="auto", help="auto, embedded or containers")
-    group.addoption("--grade-memory", type=int, default=2048, help="MiB that one submission may take")
-    group.addoption("--grade-patience", type=float, default=1.0, help="how many times as long cells may take")
-    group.addoption("--grade-templates", type=Path, help="a folder with a cluster template, for all")
+    group.addoption("--grade-memory", type=int, default=2048, help="the memory limit per submission, in MiB")
+    group.addoption(
+        "--grade-patience", type=float, default=1.0, help="multiply the timeouts of cells by this factor"
+    )
+    group.addoption("--grade-templates", type=Path, help="a folder with a shared cluster template")
     group.addoption("--grade-forkserver", type=Path, help="the socket of a fork server")
     group.addoption("--grade-sandbox", default="auto", help="auto, container, user or limits")
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.stash[REPORT] = {"sandbox": "", "results": [], "planned": {}}
-    if config.option.grade and config.option.nbval_cell_timeout == NBVAL_CELL_SECONDS:
-        config.option.nbval_cell_timeout = CELL_SECONDS
+    config.stash[REPORT_KEY] = {"sandbox": "", "results": [], "planned": {}}
+    if config.option.grade and config.option.nbval_cell_timeout == NBVAL_CELL_TIMEOUT_SECONDS:
+        config.option.nbval_cell_timeout = CELL_TIMEOUT_SECONDS
     if _uses_nbval(config):
-        config.pluginmanager.register(_LessonsUnderNbval())
+        config.pluginmanager.register(_NbvalLessonPlugin())
 
 
 def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> pytest.Collector | None:
     if parent.config.option.grade and file_path.suffix == ".ipynb":
-        # The plugin is known to every pytest of this environment: it must cost nothing where it is not used.
+        # Every pytest run in this environment loads the plugin, so import these only when they are needed.
         from aurora_lab.course.cell_matching import is_shift_notebook  # noqa: PLC0415
-        from aurora_lab.grader.notebook import GradedNotebook  # noqa: PLC0415
+        from aurora_lab.grader.notebook import SubmissionCollector  # noqa: PLC0415
 
-        kind = GradedNotebook
+        collector_class = SubmissionCollector
         if is_shift_notebook(file_path):
-            from aurora_lab.grader.night import GradedNight  # noqa: PLC0415
+            from aurora_lab.grader.shift import ShiftCollector  # noqa: PLC0415
 
-            kind = GradedNight
-        collector: pytest.Collector = kind.from_parent(parent, path=file_path)
+            collector_class = ShiftCollector
+        collector: pytest.Collector = collector_class.from_parent(parent, path=file_path)
         return collector
     return None
 
 
-class _LessonsUnderNbval:
-    """Registered only with nbval's options. A second implementation of the hook needs a plugin object of its own."""
+class _NbvalLessonPlugin:
+    """Registered only with nbval's options. A second `pytest_collect_file` hook needs its own plugin object."""
 
     @pytest.hookimpl(wrapper=True)
     def pytest_collect_file(
@@ -79,32 +87,34 @@ class _LessonsUnderNbval:
         collectors = yield
         if file_path.suffix != ".ipynb" or not _is_lesson(file_path):
             return collectors
-        from aurora_lab.grader.nbval_lesson import LessonFile  # noqa: PLC0415
+        from aurora_lab.grader.nbval_lesson import NbvalLessonCollector  # noqa: PLC0415
 
-        (nbvals,) = LessonFile.__bases__
-        parent.config.stash[LESSONS_UNDER_NBVAL] = True
+        (nbval_class,) = NbvalLessonCollector.__bases__
+        parent.config.stash[HAS_NBVAL_LESSONS_KEY] = True
         return [
-            LessonFile.from_parent(parent, path=file_path) if type(each) is nbvals else each
-            for each in collectors
+            NbvalLessonCollector.from_parent(parent, path=file_path)
+            if type(collector) is nbval_class
+            else collector
+            for collector in collectors
         ]
 
 
 def pytest_collection_finish(session: pytest.Session) -> None:
-    """Where pytest would only say "not found" or "no tests ran", name the command that was meant."""
+    """Suggest the right command where pytest would only say "not found" or "no tests ran"."""
     options = session.config.option
     if session.items or session.testsfailed or options.grade or _uses_nbval(session.config):
         return
     for argument in session.config.args:
-        if advice := _advice(argument):
-            raise pytest.UsageError(advice)
+        if hint := _usage_hint(argument):
+            raise pytest.UsageError(hint)
 
 
-def _advice(argument: str) -> str:
+def _usage_hint(argument: str) -> str:
     path = Path(argument)
-    if lesson := CHECKS_OF_LESSON.search(path.absolute().as_posix()):
+    if match := CHECKS_PATH_PATTERN.search(path.absolute().as_posix()):
         return (
-            f"The checks of lesson {lesson[1]} need a notebook to check.\n"
-            f"  For your own: aurora-lab points {lesson[1]}\n"
+            f"The checks of lesson {match[1]} need a notebook to check.\n"
+            f"  For your own: aurora-lab points {match[1]}\n"
             "  For any file: pytest --nbval-lax NOTEBOOK"
         )
     if any(map(_is_lesson, path.glob("*.ipynb") if path.is_dir() else [path])):
@@ -130,16 +140,18 @@ def _is_lesson(path: Path) -> bool:
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Run each notebook from top to bottom, even if another plugin has shuffled the items."""
-    ours = [item for item in items if ITEM_PLACES in item.stash]
-    config.stash[REPORT]["planned"] = Counter(str(item.path) for item in ours if item.stash[HAS_RESULT])
-    ordered = iter(sorted(ours, key=lambda item: (str(item.path), item.stash[ITEM_PLACES])))
-    items[:] = [next(ordered) if ITEM_PLACES in item.stash else item for item in items]
+    notebook_items = [item for item in items if POSITION_KEY in item.stash]
+    config.stash[REPORT_KEY]["planned"] = Counter(
+        str(item.path) for item in notebook_items if item.stash[HAS_RESULT_KEY]
+    )
+    ordered = iter(sorted(notebook_items, key=lambda item: (str(item.path), item.stash[POSITION_KEY])))
+    items[:] = [next(ordered) if POSITION_KEY in item.stash else item for item in items]
 
 
 def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> None:
-    if says := config.stash[REPORT]["sandbox"]:
-        terminalreporter.write_line(f"graded {says}")
-    if config.stash.get(LESSONS_UNDER_NBVAL, False) and not config.option.nbval_lax:
+    if description := config.stash[REPORT_KEY]["sandbox"]:
+        terminalreporter.write_line(f"graded {description}")
+    if config.stash.get(HAS_NBVAL_LESSONS_KEY, False) and not config.option.nbval_lax:
         terminalreporter.write_line(
             "In lessons, the checks decide. Outputs are compared only in cells marked # NBVAL_CHECK_OUTPUT."
         )

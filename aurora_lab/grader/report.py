@@ -1,4 +1,4 @@
-"""Grades as files: JSON for programs, JUnit for a CI's test view, Markdown for people."""
+"""Graded submissions and their reports: JSON for programs, JUnit XML for CI, and Markdown for people."""
 
 from __future__ import annotations
 
@@ -11,17 +11,17 @@ from xml.etree import ElementTree
 
 from aurora_lab.course.verdicts import CHECK_CRASHED, REGION_GONE, TOO_SLOW
 from aurora_lab.grader.grade import Result
-from aurora_lab.grader.lessons import breakdown, extras_of, name_mismatch
+from aurora_lab.grader.lesson_info import describe_name_mismatch, extra_exercise_ids, format_points_breakdown
 
-SINCE = ("content", "late", "graded", "place", "feedback", "newer", "contains")
-"""Fields of a submission that reports of earlier releases lack."""
-ENVIRONMENT_DEPENDENT = (REGION_GONE, "database-refused")
+OPTIONAL_FIELDS = ("content", "late", "graded", "place", "feedback", "newer", "contains")
+"""Fields of a submission that are missing in reports of earlier releases."""
+ENVIRONMENT_DEPENDENT_VERDICTS = (REGION_GONE, "database-refused")
 """Verdicts that the teacher's own variables, such as PGOPTIONS, could cause in earlier releases."""
 
 
 @dataclass(frozen=True, slots=True)
 class Attempt:
-    """The points of one try at a lesson."""
+    """The points of one attempt at a lesson."""
 
     lesson: str
     handed_in: str
@@ -29,11 +29,11 @@ class Attempt:
     exercises: dict[str, int]
     """Points by the exercise's id."""
     content: str = ""
-    """A hash of its file; empty in reports of earlier releases."""
+    """A hash of the file. Empty in reports of earlier releases."""
     late: bool = False
-    """Whether the platform says so."""
+    """Whether the learning platform marked it as late."""
     graded: str = ""
-    """When, in ISO 8601."""
+    """When it was graded, in ISO 8601."""
 
     @property
     def points(self) -> int:
@@ -42,112 +42,118 @@ class Attempt:
 
 @dataclass(frozen=True, slots=True)
 class Submission:
+    """One submitted notebook, with its learner and its results."""
+
     name: str
-    """The path of its file, as it was given."""
+    """The file's path, as passed to the grader."""
     sandbox: str = ""
-    """How it was confined."""
+    """The description of the sandbox in which it ran."""
     results: Sequence[Result] = ()
     trouble: str = ""
-    """Why it could not be graded; empty if it was."""
+    """Why it could not be graded. Empty if it was graded."""
     student: str = ""
-    """Who handed it in, as far as its path says."""
+    """The learner's name, as derived from the path."""
     student_id: str = ""
-    """The learning platform's."""
+    """The learner's id on the learning platform."""
     handed_in: str = ""
-    """When its file was written, in ISO 8601."""
+    """The file's modification time, in ISO 8601."""
     digest: str = ""
-    """A hash of the file and of the lesson's checks. While it stays the same, so do the grades."""
+    """A hash of the file and the lesson's checks. The grades are reused while it is unchanged."""
     earlier: Sequence[Attempt] = ()
-    """What was handed in at the same place before."""
+    """The attempts that were submitted at the same path before."""
     content: str = ""
     """A hash of the file alone."""
     late: bool = False
-    """Whether the platform says so."""
+    """Whether the learning platform marked it as late."""
     graded: str = ""
-    """When, in ISO 8601."""
+    """When it was graded, in ISO 8601."""
     place: str = ""
-    """Its path from the folder of the reports."""
+    """The file's path relative to the reports folder."""
     feedback: str = ""
-    """The platform's place for this learner's feedback page: `moodle/…`, a path in a zip."""
+    """Where the platform expects the feedback page, such as `moodle/…`: its name, then a path in a zip."""
     newer: str = ""
-    """Why a newer file at its place could not be graded, so that these grades are those of the file before."""
+    """Why a newer file at this path could not be graded. If set, the grades are those of the previous file."""
     contains: str = ""
-    """The lesson that its cells are of, if `--lesson` named another one."""
+    """The lesson that its cells belong to, if `--lesson` named another one."""
     partial: Sequence[Result] = ()
-    """The results of a grading in which the grader itself failed. They are no grades, and aren't stored."""
+    """The results of a run in which the grader itself failed. They don't count as grades and aren't stored."""
 
     @property
     def points(self) -> int:
         return sum(result.points for result in self.results)
 
     @property
-    def of(self) -> int:
-        """What it could have earned."""
+    def max_points(self) -> int:
         return sum(result.of for result in self.results)
 
     @property
     def lesson(self) -> str:
-        """The lesson's number; empty if it was not graded."""
+        """The lesson's number, or "" if it was not graded."""
         return self.results[0].lesson if self.results else ""
 
     @property
-    def core(self) -> Submission:
-        """The same without the lesson's extras."""
-        extras = extras_of(self.lesson)
+    def without_extras(self) -> Submission:
+        """A copy without the results of the lesson's extra exercises."""
+        extras = extra_exercise_ids(self.lesson)
         return replace(self, results=[result for result in self.results if result.exercise not in extras])
 
     @property
-    def breakdown(self) -> str:
-        """Core and extras apart, to follow the total; empty if the lesson has no extras."""
-        worth = {result.exercise: result.of for result in self.results}
-        return breakdown(self.lesson, self.attempt().exercises, worth)
+    def points_breakdown(self) -> str:
+        """The core and extra points as a suffix for the total, or "" if the lesson has no extras."""
+        max_points = {result.exercise: result.of for result in self.results}
+        return format_points_breakdown(self.lesson, self.as_attempt().exercises, max_points)
 
     @property
-    def mismatch(self) -> str:
-        """Why this may be the wrong file; empty if nothing suggests that."""
+    def mismatch_warning(self) -> str:
+        """Why this may be the wrong file, or "" if nothing suggests that."""
         if self.contains and self.lesson:
             return f"It contains lesson {self.contains}, but was graded as lesson {self.lesson}."
-        return name_mismatch(self.name, self.lesson)
+        return describe_name_mismatch(self.name, self.lesson)
 
-    def not_graded(self) -> Submission:
-        """The same without grades, because some of its results have an `error`."""
+    def as_ungraded(self) -> Submission:
+        """Return a copy without grades, whose `trouble` lists the grader's errors in its results."""
         by_error: dict[str, list[str]] = {}
         for result in self.results:
             if result.error:
                 by_error.setdefault(result.error, []).append(result.exercise)
         sentences = [f"{', '.join(exercises)}: {error}" for error, exercises in by_error.items()]
-        if rest := sum(result.of for result in self.results if not result.error):
-            sentences.append(f"The other exercises would earn {self.points} of {rest}.")
+        if other_max_points := sum(result.of for result in self.results if not result.error):
+            sentences.append(f"The other exercises would earn {self.points} of {other_max_points}.")
         sentences.append(
             "The grader has failed, not the answer. Run the command again once the cause is fixed."
         )
         return replace(self, results=(), partial=self.results, trouble=" ".join(sentences))
 
-    def attempt(self) -> Attempt:
-        """The points alone."""
+    def as_attempt(self) -> Attempt:
         points = {result.exercise: result.points for result in self.results}
         return Attempt(
-            self.lesson, self.handed_in, self.of, points, self.content, late=self.late, graded=self.graded
+            self.lesson,
+            self.handed_in,
+            self.max_points,
+            points,
+            self.content,
+            late=self.late,
+            graded=self.graded,
         )
 
     def as_dict(self) -> dict[str, Any]:
-        core, extras = self.core, extras_of(self.lesson)
+        core, extras = self.without_extras, extra_exercise_ids(self.lesson)
         return {
             "notebook": self.name,
             "lesson": self.lesson,
             "sandbox": self.sandbox,
             "points": self.points,
-            "of": self.of,
-            "core": {"points": core.points, "of": core.of},
-            "extras": {"points": self.points - core.points, "of": self.of - core.of},
-            "mismatch": self.mismatch,
+            "of": self.max_points,
+            "core": {"points": core.points, "of": core.max_points},
+            "extras": {"points": self.points - core.points, "of": self.max_points - core.max_points},
+            "mismatch": self.mismatch_warning,
             "trouble": self.trouble,
             "student": self.student,
             "student_id": self.student_id,
             "handed_in": self.handed_in,
             "digest": self.digest,
             "earlier": [asdict(attempt) for attempt in self.earlier],
-            **{name: getattr(self, name) for name in SINCE},
+            **{name: getattr(self, name) for name in OPTIONAL_FIELDS},
             "exercises": [
                 {
                     name: value
@@ -160,55 +166,60 @@ class Submission:
         }
 
 
-def title_of(result: Result) -> str:
-    """An exercise's id and title, and whether it's an extra."""
-    return f"{result.item} (extra)" if result.exercise in extras_of(result.lesson) else result.item
+def exercise_title(result: Result) -> str:
+    """Return the exercise's id and title, with "(extra)" appended for an extra."""
+    return f"{result.item} (extra)" if result.exercise in extra_exercise_ids(result.lesson) else result.item
 
 
-def from_dict(kept: dict[str, Any]) -> Submission:
-    """A submission from `as_dict`, also of an earlier release. Raises KeyError, TypeError, ValueError."""
+def submission_from_dict(stored: dict[str, Any]) -> Submission:
+    """Parse the output of `as_dict`, also from earlier releases. Raise KeyError, TypeError or ValueError."""
     results = [
-        Result(**_upgraded(item), notebook=kept["notebook"], lesson=kept["lesson"], kind="exercise")
-        for item in kept["exercises"]
+        Result(
+            **_upgrade_result_fields(item),
+            notebook=stored["notebook"],
+            lesson=stored["lesson"],
+            kind="exercise",
+        )
+        for item in stored["exercises"]
     ]
-    found = Submission(
-        kept["notebook"],
-        kept["sandbox"],
+    submission = Submission(
+        stored["notebook"],
+        stored["sandbox"],
         results,
-        kept["trouble"],
-        student=kept.get("student", ""),
-        student_id=kept.get("student_id", ""),
-        handed_in=kept.get("handed_in", ""),
-        digest=kept.get("digest", ""),
-        earlier=[Attempt(**attempt) for attempt in kept.get("earlier", ())],
-        **{name: kept[name] for name in SINCE if name in kept},
+        stored["trouble"],
+        student=stored.get("student", ""),
+        student_id=stored.get("student_id", ""),
+        handed_in=stored.get("handed_in", ""),
+        digest=stored.get("digest", ""),
+        earlier=[Attempt(**attempt) for attempt in stored.get("earlier", ())],
+        **{name: stored[name] for name in OPTIONAL_FIELDS if name in stored},
     )
-    return found.not_graded() if any(result.error for result in results) else found
+    return submission.as_ungraded() if any(result.error for result in results) else submission
 
 
-def _upgraded(stored: dict[str, Any]) -> dict[str, Any]:
-    """The fields of a stored result, with those that its release didn't have."""
-    # Earlier releases gave up at a second, however busy the machine was.
+def _upgrade_result_fields(stored: dict[str, Any]) -> dict[str, Any]:
+    """Return the fields of a stored result, adding those that its release didn't write."""
+    # Earlier releases stopped a check after one second, however busy the machine was.
     fields = {"in_doubt": stored["name"] == TOO_SLOW, **stored, "cells": tuple(stored["cells"])}
-    fields.pop("extra", None)  # the lesson says that
-    if "error" not in stored:  # they also stored a crashed check as 0 points
+    fields.pop("extra", None)  # derived from the lesson
+    if "error" not in stored:  # earlier releases also stored a crashed check as 0 points
         fields["error"] = stored["seen"] if stored["name"] == CHECK_CRASHED else ""
-        fields["in_doubt"] |= stored["name"] in ENVIRONMENT_DEPENDENT
+        fields["in_doubt"] |= stored["name"] in ENVIRONMENT_DEPENDENT_VERDICTS
     return fields
 
 
 def write_reports(folder: Path, submissions: Sequence[Submission]) -> list[Path]:
-    """Write `grades.json`, `grades.xml` (JUnit) and `grades.md`; return their paths."""
+    """Write `grades.json`, `grades.xml` (JUnit) and `grades.md`, and return their paths."""
     folder.mkdir(parents=True, exist_ok=True)
     texts = {
         "grades.json": json.dumps([item.as_dict() for item in submissions], indent=1) + "\n",
-        "grades.xml": junit(submissions),
-        "grades.md": markdown(submissions),
+        "grades.xml": format_junit(submissions),
+        "grades.md": format_markdown(submissions),
     }
     paths = []
     for name, text in texts.items():
         path = folder / name
-        # If the process is killed here, the old grades are still there.
+        # Replace the file atomically, so that the old grades survive if the process is killed.
         temporary = folder / f".{name}.new"
         temporary.write_text(text, encoding="utf-8")
         temporary.replace(path)
@@ -216,43 +227,47 @@ def write_reports(folder: Path, submissions: Sequence[Submission]) -> list[Path]
     return paths
 
 
-def junit(submissions: Sequence[Submission]) -> str:
-    """A test suite for each submission, a test case for each exercise."""
-    top = ElementTree.Element("testsuites", name="aurora-lab grade")
-    for item in submissions:
-        failed = sum(not result.passed for result in item.results)
+def format_junit(submissions: Sequence[Submission]) -> str:
+    """Return JUnit XML with a test suite per submission and a test case per exercise."""
+    root = ElementTree.Element("testsuites", name="aurora-lab grade")
+    for submission in submissions:
+        failed = sum(not result.passed for result in submission.results)
         suite = ElementTree.SubElement(
-            top,
+            root,
             "testsuite",
-            name=item.name,
-            tests=str(len(item.results) or 1),
+            name=submission.name,
+            tests=str(len(submission.results) or 1),
             failures=str(failed),
-            errors=str(int(bool(item.trouble))),
+            errors=str(int(bool(submission.trouble))),
         )
-        if item.trouble:
-            case = ElementTree.SubElement(suite, "testcase", classname=item.name, name="grading")
-            ElementTree.SubElement(case, "error", message=item.trouble)
-        for result in item.results:
-            case = ElementTree.SubElement(suite, "testcase", classname=item.name, name=result.item)
+        if submission.trouble:
+            case = ElementTree.SubElement(suite, "testcase", classname=submission.name, name="grading")
+            ElementTree.SubElement(case, "error", message=submission.trouble)
+        for result in submission.results:
+            case = ElementTree.SubElement(suite, "testcase", classname=submission.name, name=result.item)
             if not result.passed:
                 failure = ElementTree.SubElement(case, "failure", type=result.name, message=result.seen)
                 failure.text = "\n".join(filter(None, [result.expected, result.explanation, *result.cells]))
-            if result.exercise in extras_of(result.lesson):
+            if result.exercise in extra_exercise_ids(result.lesson):
                 properties = ElementTree.SubElement(case, "properties")
                 ElementTree.SubElement(properties, "property", name="extra", value="true")
-    ElementTree.indent(top)
-    return ElementTree.tostring(top, encoding="unicode", xml_declaration=True) + "\n"
+    ElementTree.indent(root)
+    return ElementTree.tostring(root, encoding="unicode", xml_declaration=True) + "\n"
 
 
-def markdown(submissions: Sequence[Submission], changes: Sequence[Sequence[str]] = ()) -> str:
-    """A table of all submissions, and then what each has solved.
+def format_markdown(submissions: Sequence[Submission], changes: Sequence[Sequence[str]] = ()) -> str:
+    """Return a table of all submissions, followed by the results of each.
 
-    `changes` has a line for each change by a teacher: learner, exercise, points and reason.
+    `changes` has a row for each adjustment by the teacher: learner, exercise, points and reason.
     """
     lines = ["# Grades", "", "| notebook | points |", "|---|---|"]
-    for item in submissions:
-        points = "not graded" if item.trouble else f"{item.points} of {item.of}{item.breakdown}"
-        lines.append(f"| {_safe(item.name)} | {points} |")
+    for submission in submissions:
+        points = (
+            "not graded"
+            if submission.trouble
+            else f"{submission.points} of {submission.max_points}{submission.points_breakdown}"
+        )
+        lines.append(f"| {_escape_markdown(submission.name)} | {points} |")
     if changes:
         lines += [
             "",
@@ -261,25 +276,36 @@ def markdown(submissions: Sequence[Submission], changes: Sequence[Sequence[str]]
             "| learner | exercise | points | reason |",
             "|---|---|---|---|",
         ]
-        lines += [f"| {' | '.join(_safe(' '.join(cell.split())) for cell in line)} |" for line in changes]
-    for item in submissions:
-        lines += ["", f"## {_safe(item.name)}", ""]
-        lines += [_safe(item.trouble)] if item.trouble else []
-        lines += [f"A newer file could not be graded: {_safe(item.newer)}"] if item.newer else []
-        lines += [f"Is this the right file? {item.mismatch}", ""] if item.mismatch else []
-        for result in item.results:
+        lines += [
+            f"| {' | '.join(_escape_markdown(' '.join(cell.split())) for cell in line)} |" for line in changes
+        ]
+    for submission in submissions:
+        lines += ["", f"## {_escape_markdown(submission.name)}", ""]
+        lines += [_escape_markdown(submission.trouble)] if submission.trouble else []
+        lines += (
+            [f"A newer file could not be graded: {_escape_markdown(submission.newer)}"]
+            if submission.newer
+            else []
+        )
+        lines += (
+            [f"Is this the right file? {submission.mismatch_warning}", ""]
+            if submission.mismatch_warning
+            else []
+        )
+        for result in submission.results:
             lines.append(
-                f"- [{'x' if result.passed else ' '}] {_safe(title_of(result))}: {_safe(result.seen)}"
+                f"- [{'x' if result.passed else ' '}] {_escape_markdown(exercise_title(result))}: "
+                f"{_escape_markdown(result.seen)}"
             )
             if not result.passed and result.explanation:
-                lines.append(f"  {_safe(result.explanation)}")
-        if item.sandbox:
-            lines += ["", f"Graded {_safe(item.sandbox)}."]
+                lines.append(f"  {_escape_markdown(result.explanation)}")
+        if submission.sandbox:
+            lines += ["", f"Graded {_escape_markdown(submission.sandbox)}."]
     return "\n".join(lines) + "\n"
 
 
-def _safe(text: str) -> str:
-    """The text, which may be a learner's, without links, pictures, table cells and tags."""
+def _escape_markdown(text: str) -> str:
+    """Escape untrusted text so that it can't form links, images, table cells or HTML tags."""
     for character in "|<[!":
         text = text.replace(character, "&lt;" if character == "<" else f"\\{character}")
     return text

@@ -1,1 +1,1 @@
-"""What people's own programs get: a cluster of their own, incidents, and a report of how they took them."""
+"""Tools for testing applications: temporary clusters, pytest fixtures and the failover drill."""

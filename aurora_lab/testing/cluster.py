@@ -1,6 +1,6 @@
-"""A cluster for a program that is tested: its endpoints, its login, and everything that can happen to it.
+"""Creates, inspects and breaks the cluster of a program under test.
 
-`own_cluster` makes one in a region of its own, so that an AZ may go down without harm to a learner's clusters.
+`temporary_cluster` uses a separate region, so that taking down an AZ doesn't affect a learner's clusters.
 """
 
 from __future__ import annotations
@@ -18,43 +18,53 @@ from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import endpoint_ip_addresses, endpoint_socket_addresses
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.runtime.timeouts import wait_or_raise
-from aurora_lab.testing.own_region import aws, info_of, own_region, way_to
+from aurora_lab.moved import old_names
+from aurora_lab.testing.temporary_region import (
+    aws_client,
+    psycopg_options,
+    require_region_info,
+    temporary_region,
+)
 
 POSTGRESQL, MYSQL = "aurora-postgresql", "aurora-mysql"
-ENGINE = {"Engine": POSTGRESQL}
-CLASS = "db.r6g.large"
-USER = "app"
-OWNER = "owner"
-"""The master user, where the program's own user signs in with tokens."""
-GRANTS = f"""
-ALTER SCHEMA public OWNER TO {USER};
-DO $$ BEGIN EXECUTE format('GRANT ALL ON DATABASE %I TO {USER}', current_database()); END $$"""
-SIGN_IN = ("password", "secret", "token")
-"""How a program can sign in: see `Login`."""
+POSTGRESQL_ENGINE_PARAMS = {"Engine": POSTGRESQL}
+DEFAULT_INSTANCE_CLASS = "db.r6g.large"
+APP_USER = "app"
+TOKEN_MASTER_USER = "owner"
+"""The master user of a cluster in which the program signs in with auth tokens."""
+APP_USER_GRANTS_SQL = f"""
+ALTER SCHEMA public OWNER TO {APP_USER};
+DO $$ BEGIN EXECUTE format('GRANT ALL ON DATABASE %I TO {APP_USER}', current_database()); END $$"""
+SIGN_IN_METHODS = ("password", "secret", "token")
+"""See `Login`."""
 LOGIN_VARIABLES = {
     POSTGRESQL: ("PGUSER", "PGPASSWORD", "PGDATABASE"),
     MYSQL: ("MYSQL_USER", "MYSQL_PWD", "MYSQL_DATABASE"),
 }
-READY_SECONDS, LOOK_SECONDS = 120.0, 0.05
+READY_TIMEOUT_SECONDS, POLL_SECONDS = 120.0, 0.05
 
 
 @dataclass(frozen=True)
 class Login:
-    """How a program signs in. Without a password, it makes a token, or reads the password in Secrets Manager."""
+    """A program's credentials and database.
+
+    If `password` is empty, the program generates an auth token or reads the password from Secrets Manager.
+    """
 
     user: str
     password: str
     database: str = "postgres"
     secret: str = ""
-    """The ARN of the secret with the password."""
+    """The ARN of the secret that holds the password."""
 
 
-class NoClusterError(client.RegionError, LookupError):
+class ClusterNotFoundError(client.RegionError, LookupError):
     """The region has no cluster of that name."""
 
 
+@old_names(away="out_of_sync_nodes", fault="inject_fault", until="wait_for", wait="wait_until_healthy")
 class ProgramCluster:
-    """A DB cluster of the region on `home`. Any method may raise client.RegionError."""
+    """A client for the DB cluster of a program under test. Any method may raise `client.RegionError`."""
 
     engine = POSTGRESQL
 
@@ -65,91 +75,98 @@ class ProgramCluster:
 
     @property
     def rds(self) -> Any:
-        return aws(self.home)
+        return aws_client(self.home)
 
     @cached_property
-    def _cluster(self) -> dict[str, Any]:
+    def _description(self) -> dict[str, Any]:
         return dict(self.rds.describe_db_clusters(DBClusterIdentifier=self.name)["DBClusters"][0])
 
     @property
     def endpoint(self) -> str:
-        return str(self._cluster["Endpoint"])
+        return str(self._description["Endpoint"])
 
     @property
     def reader_endpoint(self) -> str:
-        return str(self._cluster["ReaderEndpoint"])
+        return str(self._description["ReaderEndpoint"])
 
     @property
     def port(self) -> int:
-        return info_of(self.home).port
+        return require_region_info(self.home).port
 
     @property
-    def superuser(self) -> bool:
-        """Whether `administrate` may do everything."""
+    def has_superuser(self) -> bool:
+        """Whether `execute_as_admin` runs with superuser privileges."""
         return True
 
-    def addresses(self) -> dict[str, str]:
-        """The address of each endpoint, by its name."""
+    def endpoint_addresses(self) -> dict[str, str]:
+        """Return the IP address of each endpoint, by host name."""
         return endpoint_ip_addresses(self.home)
 
-    def create(self, instances: int, size: str = CLASS, **asked: Any) -> dict[str, Any]:
-        """Ask for it, with instances NAME-1, NAME-2 …; see `wait`. Returns the API's answer about the cluster."""
+    def create(self, instances: int, size: str = DEFAULT_INSTANCE_CLASS, **asked: Any) -> dict[str, Any]:
+        """Create the cluster with instances NAME-1, NAME-2 … and return its description, without waiting.
+
+        Further keyword arguments go to CreateDBCluster.
+        """
         cluster = {"DBClusterIdentifier": self.name, "Engine": self.engine}
         password = {"MasterUserPassword": self.login.password} if self.login.password else {}
-        made = self.rds.create_db_cluster(
+        response = self.rds.create_db_cluster(
             **{**cluster, "MasterUsername": self.login.user, **password, **asked}
         )
         for number in range(1, instances + 1):
             instance = {"DBInstanceIdentifier": f"{self.name}-{number}", "DBInstanceClass": size}
             self.rds.create_db_instance(**cluster, **instance)
-        return dict(made["DBCluster"])
+        return dict(response["DBCluster"])
 
     def delete(self) -> None:
-        """Delete it with its instances, and wait until it's gone."""
-        # The readers first: a writer that goes while there are readers means a failover.
-        for item in sorted(self.status()["instances"], key=lambda item: item["role"] == "writer"):
-            self.rds.delete_db_instance(DBInstanceIdentifier=item["id"])
+        """Delete the cluster and its instances, and wait until it is gone."""
+        # Delete the readers first. Deleting the writer while readers exist would cause a failover.
+        for instance in sorted(self.status()["instances"], key=lambda instance: instance["role"] == "writer"):
+            self.rds.delete_db_instance(DBInstanceIdentifier=instance["id"])
         self.rds.delete_db_cluster(DBClusterIdentifier=self.name, SkipFinalSnapshot=True)
         self.rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier=self.name)
 
     def status(self) -> dict[str, Any]:
-        return self.status_of(self.name)
+        return self.cluster_status(self.name)
 
-    def status_of(self, name: str) -> dict[str, Any]:
-        """What `aurora-lab status` knows about a cluster of the region. Raises NoClusterError."""
-        found: list[dict[str, Any]] = client.region_status(self.home)["clusters"]
-        for item in found:
-            if item["id"] == name:
-                return item
-        raise NoClusterError(f"There is no cluster {name}.")
+    def cluster_status(self, name: str) -> dict[str, Any]:
+        """Return a cluster's entry in `aurora-lab status`. May raise `ClusterNotFoundError`."""
+        clusters: list[dict[str, Any]] = client.region_status(self.home)["clusters"]
+        for cluster in clusters:
+            if cluster["id"] == name:
+                return cluster
+        raise ClusterNotFoundError(f"There is no cluster {name}.")
 
-    def roles(self) -> tuple[str, list[str]]:
-        """The writer, and the readers."""
+    def writer_and_readers(self) -> tuple[str, list[str]]:
+        """Return the identifier of the writer and the sorted identifiers of the readers."""
         instances = self.status()["instances"]
-        writer = next(item["id"] for item in instances if item["role"] == "writer")
-        return writer, sorted(item["id"] for item in instances if item["id"] != writer)
+        writer = next(instance["id"] for instance in instances if instance["role"] == "writer")
+        return writer, sorted(instance["id"] for instance in instances if instance["id"] != writer)
 
-    def is_well(self) -> bool:
-        """Whether everything runs, and every storage node that has a writer to follow is in sync."""
+    def is_healthy(self) -> bool:
+        """Return whether all instances run and all storage nodes are in sync.
+
+        Storage nodes are ignored in a cluster without instances, where they have no writer to replicate from.
+        """
         try:
-            shown = self.status()
+            status = self.status()
         except client.RegionError:
             return False
         return (
-            shown["status"] == "available"
+            status["status"] == "available"
             and all(
-                item["status"] == "available" and item["server"] == "running" for item in shown["instances"]
+                instance["status"] == "available" and instance["server"] == "running"
+                for instance in status["instances"]
             )
-            and not (shown["instances"] and self.away(shown))
+            and not (status["instances"] and self.out_of_sync_nodes(status))
         )
 
-    def away(self, shown: dict[str, Any] | None = None) -> list[str]:
-        """The storage nodes that are not in sync. Aurora MySQL has none."""
-        nodes = ((shown or self.status())["volume"] or {}).get("nodes", [])
+    def out_of_sync_nodes(self, status: dict[str, Any] | None = None) -> list[str]:
+        """Return the storage nodes that are not in sync. Aurora MySQL has no storage nodes."""
+        nodes = ((status or self.status())["volume"] or {}).get("nodes", [])
         return [node["id"] for node in nodes if node["state"] != "in-sync"]
 
-    def signs(self) -> str:
-        """The status of everything in the region: while that changes, there's a reason to wait (`until`)."""
+    def progress_snapshot(self) -> str:
+        """Return the status of all clusters as a string. `wait_for` treats any change in it as progress."""
         try:
             clusters = client.region_status(self.home)["clusters"]
         except client.RegionError:
@@ -157,41 +174,48 @@ class ProgramCluster:
         return str(
             [
                 (
-                    shown["id"],
-                    shown["status"],
+                    cluster["id"],
+                    cluster["status"],
                     [
-                        (item["id"], item["role"], item["status"], item["server"])
-                        for item in shown["instances"]
+                        (instance["id"], instance["role"], instance["status"], instance["server"])
+                        for instance in cluster["instances"]
                     ],
-                    [node["state"] for node in (shown["volume"] or {}).get("nodes", [])],
+                    [node["state"] for node in (cluster["volume"] or {}).get("nodes", [])],
                 )
-                for shown in clusters
+                for cluster in clusters
             ]
         )
 
-    def until(self, condition: Callable[[], object], what: str, seconds: float = READY_SECONDS) -> None:
-        """Wait for a condition, which `what` names. Raises TimeoutError if nothing moves for that long."""
-        wait_or_raise(condition, what, seconds, LOOK_SECONDS, self.signs)
+    def wait_for(
+        self, condition: Callable[[], object], what: str, seconds: float = READY_TIMEOUT_SECONDS
+    ) -> None:
+        """Wait until `condition`, which `what` describes, is true.
 
-    def wait(self, seconds: float = READY_SECONDS) -> None:
-        """Wait until everything runs. Raises TimeoutError, too."""
-        self.until(self.is_well, f"{self.name} is available", seconds)
+        Raise TimeoutError after `seconds` without progress.
+        """
+        wait_or_raise(condition, what, seconds, POLL_SECONDS, self.progress_snapshot)
+
+    def wait_until_healthy(self, seconds: float = READY_TIMEOUT_SECONDS) -> None:
+        """Wait until `is_healthy` is true. Raise TimeoutError after `seconds` without progress."""
+        self.wait_for(self.is_healthy, f"{self.name} is available", seconds)
 
     def connect(self, host: str = "", **options: Any) -> psycopg.Connection[Any]:
-        """Connect to an endpoint (default: the writer's) as the program would. Raises psycopg.Error."""
-        way = way_to(self.home, host or self.endpoint, self.login.user, self.login.password)
-        return psycopg.connect(**{**way, "dbname": self.login.database, "connect_timeout": 10, **options})
+        """Connect with the program's login, by default to the writer endpoint. May raise psycopg.Error."""
+        defaults = psycopg_options(self.home, host or self.endpoint, self.login.user, self.login.password)
+        return psycopg.connect(
+            **{**defaults, "dbname": self.login.database, "connect_timeout": 10, **options}
+        )
 
-    def administrate(self, instance: str, sql: str, *values: Any) -> list[list[Any]]:
-        """Run a statement as the region's administrator on one instance; returns its rows."""
-        asked = {"instance": instance, "database": self.login.database, "sql": sql}
+    def execute_as_admin(self, instance: str, sql: str, *values: Any) -> list[list[Any]]:
+        """Run a statement on one instance as the region's administrator and return its rows."""
+        params = {"instance": instance, "database": self.login.database, "sql": sql}
         rows: list[list[Any]] = client.call_lab_api(
-            self.home, "sql", {**asked, "parameters": list(values) or None}
+            self.home, "sql", {**params, "parameters": list(values) or None}
         )["rows"]
         return rows
 
-    def fault(self, kind: str, name: str, action: str) -> None:
-        """Cause or undo a fault, as `aurora-lab fault` does."""
+    def inject_fault(self, kind: str, name: str, action: str) -> None:
+        """Inject or undo a fault, as `aurora-lab fault` does."""
         body = {"kind": kind, "name": name, "action": action}
         client.call_lab_api(
             self.home, "fault", {**body, "cluster": self.name} if kind == "storage-node" else body
@@ -199,7 +223,7 @@ class ProgramCluster:
 
 
 class MySqlCluster(ProgramCluster):
-    """The same for Aurora MySQL."""
+    """A `ProgramCluster` for Aurora MySQL."""
 
     engine = MYSQL
 
@@ -208,45 +232,52 @@ class MySqlCluster(ProgramCluster):
         return endpoint_socket_addresses(self.home)[self.endpoint][1]
 
     def connect(self, host: str = "", **options: Any) -> Any:
-        """Connect with PyMySQL to an endpoint's own address, with TLS checked. Raises pymysql.Error, OSError."""
-        import pymysql  # noqa: PLC0415 - only where there is MySQL
+        """Connect with PyMySQL to the endpoint's address, verifying TLS. May raise pymysql.Error or OSError."""
+        import pymysql  # noqa: PLC0415 - only needed for MySQL
 
-        if (door := endpoint_socket_addresses(self.home).get(host or self.endpoint)) is None:
-            raise OSError(f"{host} leads nowhere yet")
+        if (address := endpoint_socket_addresses(self.home).get(host or self.endpoint)) is None:
+            raise OSError(f"{host} doesn't resolve to an address yet")
         login = {"user": self.login.user, "password": self.login.password, "database": self.login.database}
-        usual = {**login, "ssl_ca": str(self.home.ca_file), "autocommit": True, "connect_timeout": 10}
-        return pymysql.connect(host=door[0], port=door[1], **{**usual, **options})
+        defaults = {**login, "ssl_ca": str(self.home.ca_file), "autocommit": True, "connect_timeout": 10}
+        return pymysql.connect(host=address[0], port=address[1], **{**defaults, **options})
 
-    def administrate(self, instance: str, sql: str, *values: Any) -> list[list[Any]]:
-        asked = {"instance": instance, "sql": sql, "parameters": list(values)}
-        return list(client.call_lab_api(self.home, "mysql-sql", asked)["rows"])
-
-
-KINDS: Mapping[str, type[ProgramCluster]] = {POSTGRESQL: ProgramCluster, MYSQL: MySqlCluster}
+    def execute_as_admin(self, instance: str, sql: str, *values: Any) -> list[list[Any]]:
+        params = {"instance": instance, "sql": sql, "parameters": list(values)}
+        return list(client.call_lab_api(self.home, "mysql-sql", params)["rows"])
 
 
-def known_cluster(home: Home, name: str, environ: Mapping[str, str]) -> ProgramCluster:
-    """A cluster that is there, with the login in `environ`. Raises client.RegionError, which says what to do."""
-    clusters = {item["id"]: item for item in client.region_status(home)["clusters"]}
+CLUSTER_CLASSES: Mapping[str, type[ProgramCluster]] = {POSTGRESQL: ProgramCluster, MYSQL: MySqlCluster}
+
+
+def open_existing_cluster(home: Home, name: str, environ: Mapping[str, str]) -> ProgramCluster:
+    """Return a client for an existing cluster, using the login in `environ`.
+
+    Raise `client.RegionError` with advice for the user if the cluster is missing or the login fails.
+    """
+    clusters = {entry["id"]: entry for entry in client.region_status(home)["clusters"]}
     if name not in clusters:
         raise client.RegionError(f"There is no cluster {name!r}. There are: {', '.join(clusters) or 'none'}.")
-    engine = aws(home).describe_db_clusters(DBClusterIdentifier=name)["DBClusters"][0]["Engine"]
-    user, password, database = LOGIN_VARIABLES[engine]
-    if not environ.get(user) or not environ.get(password):
-        raise client.RegionError(f"Set {user} and {password} to the login of your program in {name}.")
-    if not (chosen := environ.get(database, clusters[name]["database"])):
-        raise client.RegionError(f"Set {database} to the database of your program in {name}.")
-    found = KINDS[engine](home, name, Login(environ[user], environ[password], chosen))
-    try:
-        found.connect().close()
-    except Exception as error:  # each driver has its own
+    engine = aws_client(home).describe_db_clusters(DBClusterIdentifier=name)["DBClusters"][0]["Engine"]
+    user_variable, password_variable, database_variable = LOGIN_VARIABLES[engine]
+    if not environ.get(user_variable) or not environ.get(password_variable):
         raise client.RegionError(
-            f"Nobody can sign in to {name} with {user} and {password}. {error}"
+            f"Set {user_variable} and {password_variable} to the login of your program in {name}."
+        )
+    if not (database_name := environ.get(database_variable, clusters[name]["database"])):
+        raise client.RegionError(f"Set {database_variable} to the database of your program in {name}.")
+    cluster = CLUSTER_CLASSES[engine](
+        home, name, Login(environ[user_variable], environ[password_variable], database_name)
+    )
+    try:
+        cluster.connect().close()
+    except Exception as error:  # each driver has its own exception classes
+        raise client.RegionError(
+            f"Nobody can sign in to {name} with {user_variable} and {password_variable}. {error}"
         ) from error
-    return found
+    return cluster
 
 
-def create(
+def create_cluster(
     home: Home,
     name: str,
     readers: int,
@@ -257,30 +288,35 @@ def create(
     parameters: Mapping[str, str] | None = None,
     tags: Sequence[Mapping[str, str]] = (),
 ) -> ProgramCluster:
-    """Create a cluster in the running region, and wait until all of it answers. Raises TimeoutError."""
-    login = Login(USER, "" if sign_in == "secret" else secrets.token_hex(12), database)
-    made = KINDS[engine](home, name, login)
-    asked: dict[str, Any] = {"DatabaseName": database, "Tags": list(tags)}
+    """Create a cluster in the running region and wait until it is healthy. May raise TimeoutError."""
+    login = Login(APP_USER, "" if sign_in == "secret" else secrets.token_hex(12), database)
+    cluster = CLUSTER_CLASSES[engine](home, name, login)
+    params: dict[str, Any] = {"DatabaseName": database, "Tags": list(tags)}
     if sign_in == "secret":
-        asked["ManageMasterUserPassword"] = True
+        params["ManageMasterUserPassword"] = True
     elif sign_in == "token":
-        asked |= {"MasterUsername": OWNER, "EnableIAMDatabaseAuthentication": True}
+        params |= {"MasterUsername": TOKEN_MASTER_USER, "EnableIAMDatabaseAuthentication": True}
     if engine == MYSQL:
-        # Its drivers have no common way to be told of TLS, so a program's settings can't do that.
+        # MySQL drivers have no common setting for TLS, so the program's environment can't turn it on.
         parameters = {"require_secure_transport": "OFF", **(parameters or {})}
     if parameters:
-        asked["DBClusterParameterGroupName"] = parameter_group(made.rds, name, parameters, engine)
-    shown = made.create(readers + 1, **asked)
-    made.wait()
+        params["DBClusterParameterGroupName"] = create_parameter_group(cluster.rds, name, parameters, engine)
+    description = cluster.create(readers + 1, **params)
+    cluster.wait_until_healthy()
     if sign_in == "secret":
-        made.login = replace(login, secret=shown["MasterUserSecret"]["SecretArn"])
+        cluster.login = replace(login, secret=description["MasterUserSecret"]["SecretArn"])
     elif sign_in == "token":
-        made.login = replace(login, password="")
-        made.administrate(made.roles()[0], f"CREATE ROLE {USER} LOGIN; GRANT rds_iam TO {USER}; {GRANTS}")
-    return made
+        cluster.login = replace(login, password="")
+        cluster.execute_as_admin(
+            cluster.writer_and_readers()[0],
+            f"CREATE ROLE {APP_USER} LOGIN; GRANT rds_iam TO {APP_USER}; {APP_USER_GRANTS_SQL}",
+        )
+    return cluster
 
 
-def parameter_group(rds: Any, name: str, parameters: Mapping[str, str], engine: str = POSTGRESQL) -> str:
+def create_parameter_group(
+    rds: Any, name: str, parameters: Mapping[str, str], engine: str = POSTGRESQL
+) -> str:
     """Create a cluster parameter group with these values, and return its name."""
     (version,) = rds.describe_db_engine_versions(Engine=engine, DefaultOnly=True)["DBEngineVersions"]
     group, family = {"DBClusterParameterGroupName": name}, version["DBParameterGroupFamily"]
@@ -288,16 +324,19 @@ def parameter_group(rds: Any, name: str, parameters: Mapping[str, str], engine: 
         **group, DBParameterGroupFamily=family, Description="of a program's cluster"
     )
     for key, value in parameters.items():
-        changed = {"ParameterName": key, "ParameterValue": value, "ApplyMethod": "pending-reboot"}
-        rds.modify_db_cluster_parameter_group(**group, Parameters=[changed])
+        parameter = {"ParameterName": key, "ParameterValue": value, "ApplyMethod": "pending-reboot"}
+        rds.modify_db_cluster_parameter_group(**group, Parameters=[parameter])
     return name
 
 
 @contextmanager
-def own_cluster(
+def temporary_cluster(
     name: str, readers: int, progress: Callable[[str], None] = lambda _step: None, **asked: Any
 ) -> Iterator[ProgramCluster]:
-    """A cluster in a region of its own; `asked` goes to `create`. Raises client.RegionError, TimeoutError."""
-    with own_region(name, progress) as home:
+    """Yield a new cluster in a temporary region. Further keyword arguments go to `create_cluster`.
+
+    May raise `client.RegionError` or TimeoutError.
+    """
+    with temporary_region(name, progress) as home:
         progress("making a cluster")
-        yield create(home, name, readers, **asked)
+        yield create_cluster(home, name, readers, **asked)

@@ -1,11 +1,10 @@
-"""Passes connections on to the region, and breaks one at a chosen statement.
+"""A TCP relay in front of the region that breaks a connection at a chosen statement.
 
-TLS goes through from end to end, so no statement can be read. But a client sends one and waits for the answer: each is
-one flight of bytes to the server, and one back. A connection can break on either way, and to the client both look the
-same:
+TLS is end to end, so the relay can't read statements. It counts round trips instead: a client sends one statement and
+waits for the response. A connection can break at two points, which the client can't tell apart:
 
-    before the flight goes on     the database has never heard of it
-    before the answer does        the database has carried it out
+    before the request is forwarded     the database never receives the statement
+    before the response is forwarded    the database has executed the statement
 """
 
 from __future__ import annotations
@@ -20,170 +19,177 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 
-LOCAL = "127.0.0.1"
-PIECE = 1 << 16
-GOODBYE = 22
-"""Bytes of the TLS record in which a client says that it closes the connection. It waits for no answer."""
-RECORD_HEADER = 5
-REFUSALS = (0, 0, 1, 3, 6)
-"""How many connections may fail after a cut, as in a failover."""
-REFUSING_SECONDS = 0.3
-"""How long they may fail: a program that doubles its pauses would have to wait for minutes."""
+from aurora_lab.moved import old_names
 
-UNSENT = "The connection broke before the statement got to the database."
-UNTOLD = "The database carried out the statement, but the answer got lost."
-REFUSED = "The database took no connection."
+RELAY_HOST = "127.0.0.1"
+BUFFER_BYTES = 1 << 16
+TERMINATE_RECORD_BYTES = 22
+"""The length of the TLS record with a client's Terminate message, which gets no response."""
+TLS_HEADER_BYTES = 5
+REFUSAL_COUNTS = (0, 0, 1, 3, 6)
+"""The choices for the number of connections that are refused after a cut, as during a failover."""
+MAX_REFUSAL_SECONDS = 0.3
+"""Without this limit, a program with exponential backoff would have to wait for minutes."""
+
+REQUEST_LOST = "The connection broke before the statement got to the database."
+RESPONSE_LOST = "The database carried out the statement, but the answer got lost."
+CONNECTION_REFUSED = "The database took no connection."
 ANSWERED = "The database carried out the statement, and answered."
 
 
 @dataclass(frozen=True, slots=True)
-class Cut:
-    """Where a connection breaks."""
+class ConnectionCut:
+    """The point at which the relay breaks a connection."""
 
-    skip: int
-    """How many statements are answered first."""
-    untold: bool
-    """Whether the database has carried out the statement."""
-    refusals: int
-    """How many connections fail afterwards."""
+    statements_before: int
+    """The number of statements that succeed before the cut."""
+    after_execution: bool
+    """Whether the response is lost, rather than the request."""
+    refused_connections: int
+    """The number of connections that are refused after the cut."""
 
 
-def cuts(seed: int, statements: int) -> list[Cut]:
-    """One or two cuts for a program that sends so many statements each time. The second may hit its next try.
+def plan_cuts(seed: int, statements: int) -> list[ConnectionCut]:
+    """Return one or two cuts for a program that sends `statements` per attempt. The second may hit its retry.
 
-    Any eight seeds in a row have every order of lost statements and lost answers.
+    Any eight consecutive seeds cover every order of lost requests and lost responses.
     """
-    chance = random.Random(seed)
-    untold = [bool(seed & 1), *([bool(seed & 4)] if seed & 2 else [])]
-    return [Cut(chance.randrange(statements), lost, chance.choice(REFUSALS)) for lost in untold]
+    rng = random.Random(seed)
+    lost_responses = [bool(seed & 1), *([bool(seed & 4)] if seed & 2 else [])]
+    return [
+        ConnectionCut(rng.randrange(statements), after_execution, rng.choice(REFUSAL_COUNTS))
+        for after_execution in lost_responses
+    ]
 
 
+@old_names(answered="answered_count", done="is_finished")
 class CutRelay:
-    """Listens on a port of its own until it is closed."""
+    """Forwards connections from a free local port to a backend, and breaks them as scheduled."""
 
-    def __init__(self, to: tuple[str, int]) -> None:
-        self._to = to
+    def __init__(self, backend: tuple[str, int]) -> None:
+        self._backend = backend
         self._lock = threading.Lock()
-        self._cuts: deque[Cut] = deque()
-        self._left = self._refusals = 0
-        self._refuses_until = 0.0
-        self._open: set[socket.socket] = set()
-        self.opening = 0
-        """How many flights it takes to sign in. Those are no statements."""
-        self.before_loss: Callable[[], object] = lambda: None
-        """Called once the database has carried out a statement whose client won't be told."""
-        self.told: list[str] = []
-        """What has happened since `arm`, a sentence for each statement and each refused connection."""
-        self._listener = socket.create_server((LOCAL, 0))
+        self._cuts: deque[ConnectionCut] = deque()
+        self._statements_until_cut = self._refusals_left = 0
+        self._refusal_deadline = 0.0
+        self._open_sockets: set[socket.socket] = set()
+        self.handshake_round_trips = 0
+        """The number of round trips that signing in takes. They don't count as statements."""
+        self.on_response_lost: Callable[[], object] = lambda: None
+        """Called after the database has executed a statement whose response will be dropped."""
+        self.events: list[str] = []
+        """One message for each statement and each refused connection since `schedule_cuts`."""
+        self._listener = socket.create_server((RELAY_HOST, 0))
         self.port = int(self._listener.getsockname()[1])
-        threading.Thread(target=self._listen, daemon=True).start()
+        threading.Thread(target=self._accept_connections, daemon=True).start()
 
-    def arm(self, cuts: Iterable[Cut]) -> None:
-        """From now on, break connections here. Forgets what was told, and cuts that haven't happened."""
+    def schedule_cuts(self, cuts: Iterable[ConnectionCut]) -> None:
+        """Replace any pending cuts with `cuts`, and clear `events`."""
         with self._lock:
             self._cuts = deque(cuts)
-            self._refusals = 0
-            self._left = self._cuts[0].skip if self._cuts else 0
-            self.told = []
+            self._refusals_left = 0
+            self._statements_until_cut = self._cuts[0].statements_before if self._cuts else 0
+            self.events = []
 
     @property
-    def done(self) -> bool:
+    def is_finished(self) -> bool:
         """Whether all cuts have happened, and connections work again."""
         with self._lock:
-            return not self._cuts and not (self._refusals and time.monotonic() < self._refuses_until)
+            return not self._cuts and not (self._refusals_left and time.monotonic() < self._refusal_deadline)
 
     @property
-    def answered(self) -> int:
-        """How many statements were answered since `arm`."""
-        return self.told.count(ANSWERED)
+    def answered_count(self) -> int:
+        """The number of statements that were answered since `schedule_cuts`."""
+        return self.events.count(ANSWERED)
 
     def close(self) -> None:
-        """Listen no more, and end all connections."""
+        """Stop listening and shut down all connections."""
         with suppress(OSError):
             self._listener.shutdown(socket.SHUT_RDWR)
         self._listener.close()
         with self._lock:
-            ends = list(self._open)
-        for end in ends:
+            sockets = list(self._open_sockets)
+        for sock in sockets:
             with suppress(OSError):
-                end.shutdown(socket.SHUT_RDWR)
+                sock.shutdown(socket.SHUT_RDWR)
 
-    def _listen(self) -> None:
+    def _accept_connections(self) -> None:
         while True:
             try:
                 client, _ = self._listener.accept()
             except OSError:
                 return
-            threading.Thread(target=self._carry, args=[client], daemon=True).start()
+            threading.Thread(target=self._handle_connection, args=[client], daemon=True).start()
 
-    def _carry(self, client: socket.socket) -> None:
+    def _handle_connection(self, client: socket.socket) -> None:
         with client, suppress(OSError):
-            if self._refuses():
+            if self._consume_refusal():
                 return
-            with socket.create_connection(self._to) as server:
-                for end in (client, server):
-                    end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            with socket.create_connection(self._backend) as server:
+                for sock in (client, server):
+                    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 with self._lock:
-                    self._open |= {client, server}
+                    self._open_sockets |= {client, server}
                 try:
-                    self._pass_on(client, server)
+                    self._forward(client, server)
                 finally:
                     with self._lock:
-                        self._open -= {client, server}
+                        self._open_sockets -= {client, server}
 
-    def _pass_on(self, client: socket.socket, server: socket.socket) -> None:
-        flights, asking, cut = 0, False, None
+    def _forward(self, client: socket.socket, server: socket.socket) -> None:
+        round_trips, awaiting_response, cut = 0, False, None
         while True:
             ready = select.select([client, server], [], [])[0]
             if client in ready:
-                if not (data := client.recv(PIECE)):
+                if not (data := client.recv(BUFFER_BYTES)):
                     return
-                if not asking and not _says_goodbye(data):
-                    asking, flights = True, flights + 1
-                    cut = self._cut_here() if flights > self.opening else None
-                    if cut and not cut.untold:
-                        self._broke(cut, UNSENT)
+                if not awaiting_response and not _is_terminate_message(data):
+                    awaiting_response, round_trips = True, round_trips + 1
+                    cut = self._pop_due_cut() if round_trips > self.handshake_round_trips else None
+                    if cut and not cut.after_execution:
+                        self._record_cut(cut, REQUEST_LOST)
                         return
                 server.sendall(data)
             if server in ready:
-                if not (data := server.recv(PIECE)):
+                if not (data := server.recv(BUFFER_BYTES)):
                     return
-                if asking:
-                    asking = False
+                if awaiting_response:
+                    awaiting_response = False
                     if cut:
-                        self.before_loss()
-                        self._broke(cut, UNTOLD)
+                        self.on_response_lost()
+                        self._record_cut(cut, RESPONSE_LOST)
                         return
-                    if flights > self.opening:
-                        self.told.append(ANSWERED)
+                    if round_trips > self.handshake_round_trips:
+                        self.events.append(ANSWERED)
                 client.sendall(data)
 
-    def _refuses(self) -> bool:
+    def _consume_refusal(self) -> bool:
+        """Return whether to refuse a new connection, and record it if so."""
         with self._lock:
-            if self._refusals and time.monotonic() < self._refuses_until:
-                self._refusals -= 1
-                self.told.append(REFUSED)
+            if self._refusals_left and time.monotonic() < self._refusal_deadline:
+                self._refusals_left -= 1
+                self.events.append(CONNECTION_REFUSED)
                 return True
         return False
 
-    def _cut_here(self) -> Cut | None:
-        """The cut that is due at this statement, or None."""
+    def _pop_due_cut(self) -> ConnectionCut | None:
+        """Count a statement, and return the cut that is due at it, if any."""
         with self._lock:
             if not self._cuts:
                 return None
-            if self._left:
-                self._left -= 1
+            if self._statements_until_cut:
+                self._statements_until_cut -= 1
                 return None
             cut = self._cuts.popleft()
-            self._left = self._cuts[0].skip if self._cuts else 0
+            self._statements_until_cut = self._cuts[0].statements_before if self._cuts else 0
             return cut
 
-    def _broke(self, cut: Cut, how: str) -> None:
+    def _record_cut(self, cut: ConnectionCut, event: str) -> None:
         with self._lock:
-            self._refusals = cut.refusals
-            self._refuses_until = time.monotonic() + REFUSING_SECONDS
-            self.told.append(how)
+            self._refusals_left = cut.refused_connections
+            self._refusal_deadline = time.monotonic() + MAX_REFUSAL_SECONDS
+            self.events.append(event)
 
 
-def _says_goodbye(data: bytes) -> bool:
-    return int.from_bytes(data[3:RECORD_HEADER], "big") == GOODBYE
+def _is_terminate_message(data: bytes) -> bool:
+    return int.from_bytes(data[3:TLS_HEADER_BYTES], "big") == TERMINATE_RECORD_BYTES

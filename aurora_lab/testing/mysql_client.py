@@ -1,8 +1,9 @@
-"""Runs `mysql` or `mysqldump` so that it finds the region's endpoints by name: `python -m … PROGRAM ARGUMENTS`.
+"""Runs `mysql` or `mysqldump` so that it can resolve the region's endpoints.
 
-`emulator/client/launchers.py` writes launchers for lab shells.
+Usage: `python -m … PROGRAM ARGUMENTS`. `emulator/client/launchers.py` writes the launchers for lab shells.
 
-MySQL's programs have the system look up a name, and take no address for it, as psql does.
+Unlike psql, MySQL's programs can't be given an address along with the host name. They always use the system's
+resolver.
 """
 
 from __future__ import annotations
@@ -21,47 +22,55 @@ from aurora_lab.emulator.controlplane.home import Home, default_home
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.environment import NO_DOTFILES_VARIABLE
 from aurora_lab.emulator.runtime.mysql.binaries import default_version, ensure_mysql_binaries
-from aurora_lab.testing.by_address import by_address
-from aurora_lab.testing.names import found_by_name
-from aurora_lab.testing.redirects import endpoint_redirects, redirected
+from aurora_lab.testing.mysql_by_address import replace_hosts_with_addresses
+from aurora_lab.testing.name_resolution import resolvable_endpoints
+from aurora_lab.testing.port_redirects import apply_port_redirect, fetch_port_redirects
 
-OPTION_FILES = ("--no-defaults", "--defaults-", "--login-path")
-"""Options with which a command chooses its option files itself."""
+OPTION_FILE_FLAGS = ("--no-defaults", "--defaults-", "--login-path")
+"""Flags with which a command chooses its own option files."""
 
 
-def run(home: Home, program: str, arguments: Sequence[str], environment: Mapping[str, str]) -> int:
-    """Run `mysql` or `mysqldump`, and return its exit code. Raises RuntimeUnavailableError if this machine has none."""
-    if NO_DOTFILES_VARIABLE in environment and not any(word.startswith(OPTION_FILES) for word in arguments):
+def run_mysql_client(
+    home: Home, program: str, arguments: Sequence[str], environment: Mapping[str, str]
+) -> int:
+    """Run `mysql` or `mysqldump` and return its exit code. Raise RuntimeUnavailableError if it isn't installed."""
+    if NO_DOTFILES_VARIABLE in environment and not any(
+        argument.startswith(OPTION_FILE_FLAGS) for argument in arguments
+    ):
         arguments = ["--no-defaults", *arguments]
     try:
         addresses = endpoint_ip_addresses(home)
     except client.RegionError:
         addresses = {}
     with suppress(client.RegionError):
-        arguments = redirected(arguments, endpoint_redirects(home), environment)
-    command = [_path(home, program, environment), *arguments]
-    if not any(name in word for name in addresses for word in arguments):
+        arguments = apply_port_redirect(arguments, fetch_port_redirects(home), environment)
+    command = [_find_program(home, program, environment), *arguments]
+    if not any(name in argument for name in addresses for argument in arguments):
         return subprocess.run(command, env=dict(environment), check=False).returncode
-    with found_by_name(addresses, environment) as way:
-        if way.name == "drivers":  # it leads only the drivers of some languages
-            command[1:] = by_address(arguments, addresses)
-            if any(word.upper().endswith("VERIFY_IDENTITY") for word in arguments):
+    with resolvable_endpoints(addresses, environment) as strategy:
+        if strategy.name == "drivers":  # this strategy doesn't affect MySQL's programs
+            command[1:] = replace_hosts_with_addresses(arguments, addresses)
+            if any(argument.upper().endswith("VERIFY_IDENTITY") for argument in arguments):
                 sys.stderr.write(f"{program} can't look up the endpoint's name here, so it uses VERIFY_CA.\n")
-        done = subprocess.run([*way.prefix, *command], env={**environment, **way.settings}, check=False)
-    return done.returncode
+        result = subprocess.run(
+            [*strategy.command_prefix, *command], env={**environment, **strategy.variables}, check=False
+        )
+    return result.returncode
 
 
-def _path(home: Home, program: str, environment: Mapping[str, str]) -> str:
-    """The learner's own program, or the lab's."""
+def _find_program(home: Home, program: str, environment: Mapping[str, str]) -> str:
+    """Return the path of the user's installation of `program`, or else of the lab's."""
     folders = environment.get("PATH", "").split(os.pathsep)
-    own = os.pathsep.join(folder for folder in folders if Path(folder) != home.programs_folder)
-    return shutil.which(program, path=own) or str(ensure_mysql_binaries(default_version()).path(program))
+    search_path = os.pathsep.join(folder for folder in folders if Path(folder) != home.programs_folder)
+    return shutil.which(program, path=search_path) or str(
+        ensure_mysql_binaries(default_version()).path(program)
+    )
 
 
 def main() -> int:
     program, *arguments = sys.argv[1:]
     try:
-        return run(Home(default_home()), program, arguments, os.environ)
+        return run_mysql_client(Home(default_home()), program, arguments, os.environ)
     except RuntimeUnavailableError as error:
         sys.stderr.write(f"{error}\n")
         return 1

@@ -1,7 +1,7 @@
 """nbgrader's configuration for a course of these lessons. Copy it into the folder that holds your `source/`.
 
-`nbgrader autograde` runs every notebook in the same surroundings: one learner's clusters would count for the next. Here
-each gets a region of its own, which is gone afterwards.
+`nbgrader autograde` runs all notebooks in the same environment, so one learner's clusters would count for the next.
+This configuration gives each notebook a temporary region.
 """
 
 import atexit
@@ -14,29 +14,29 @@ from aurora_lab.emulator.runtime.environment import use_environment
 from aurora_lab.grader.forked import sharing
 from aurora_lab.grader.fresh_region import fresh_region
 
-c = get_config()  # noqa: F821 - nbgrader's
-at_the_end = ExitStack()
-atexit.register(at_the_end.close)
+c = get_config()  # noqa: F821 - defined by nbgrader
+cleanup = ExitStack()
+atexit.register(cleanup.close)
 
 
 class ExecuteInFreshRegion(Execute):
     """Runs a notebook with an empty region."""
 
-    shared = None  # what regions start from; made for the first one
+    shared = None  # the templates that all regions start from, built on first use
 
-    def preprocess(self, *arguments, **named):
-        """Lead the kernel there by its environment, which is this process's."""
+    def preprocess(self, *args, **kwargs):
+        """Point the kernel at a fresh region through this process's environment, which the kernel inherits."""
         if self.shared is None:
-            ExecuteInFreshRegion.shared = at_the_end.enter_context(sharing("auto"))
+            ExecuteInFreshRegion.shared = cleanup.enter_context(sharing("auto"))
         with (
-            fresh_region(scale=100, shared=self.shared) as region,  # lab seconds in a second: nobody watches
+            fresh_region(scale=100, shared=self.shared) as region,  # a fast lab clock, since nobody watches
             use_environment({**region.environment(), "AURORA_LAB_CHECKS": "raise"}),
         ):
-            notebook, resources = super().preprocess(*arguments, **named)
+            notebook, resources = super().preprocess(*args, **kwargs)
         for cell in notebook.cells:
             for output in cell.get("outputs", ()):
                 if CHECK_CRASHED_PREFIX in output.get("evalue", ""):
-                    # nbgrader then stores no score, and names the submission at its end.
+                    # nbgrader then stores no score, and lists the submission when it finishes.
                     raise RuntimeError(f"Not graded, since a check has crashed:{output.evalue}")
         return notebook, resources
 

@@ -1,7 +1,7 @@
-"""The container's program: starts the region, makes a cluster in it, and ends with the region.
+"""The container's entry point: starts the region, creates a cluster and exits when the region does.
 
-The cluster has a writer and a reader. Its login and database come from the postgres image's variables, and so do its
-parameters: `-c max_connections=50`.
+The cluster has a writer and a reader. As in the postgres image, its login and database come from environment
+variables, and its parameters from arguments such as `-c max_connections=50`.
 """
 
 from __future__ import annotations
@@ -29,36 +29,36 @@ from aurora_lab.emulator.controlplane.state.identity import load_identity
 from aurora_lab.emulator.controlplane.store import Store
 from aurora_lab.emulator.endpoints import names
 from aurora_lab.emulator.runtime.timeouts import wait_or_raise
-from aurora_lab.testing.cluster import READY_SECONDS, Login, ProgramCluster, parameter_group
+from aurora_lab.testing.cluster import READY_TIMEOUT_SECONDS, Login, ProgramCluster, create_parameter_group
 
 API_PORT, WRITER_PORT, READER_PORT = 4566, 5432, 5433
 DNS_ID = "clocalregion"
 """The same in every container, so that a network alias can be an endpoint's name."""
-TEMPLATES = Path(os.environ.get("AURORA_LAB_TEMPLATES", "/opt/aurora-lab/templates"))
-READY = Path("/dev/shm/aurora-lab-ready")
-"""What the health check looks for; gone when the container restarts. A connection would wake a paused cluster."""
+TEMPLATES_FOLDER = Path(os.environ.get("AURORA_LAB_TEMPLATES", "/opt/aurora-lab/templates"))
+READY_FILE = Path("/dev/shm/aurora-lab-ready")
+"""The health check tests for this file, because a connection would resume a paused cluster. A restart removes it."""
 POLL_SECONDS = 0.1
-SHORTEST_PASSWORD = 8
-NOBODYS = frozenset({"fsync", "full_page_writes"})
-"""Parameters that Testcontainers' PostgreSQL modules set, and that Aurora keeps to itself."""
+MIN_PASSWORD_LENGTH = 8
+IGNORED_PARAMETERS = frozenset({"fsync", "full_page_writes"})
+"""Parameters that Testcontainers' PostgreSQL modules set, but that Aurora doesn't let users change."""
 
 
 def main(arguments: Sequence[str]) -> int:
-    for number in (signal.SIGTERM, signal.SIGINT):
-        signal.signal(number, lambda *_: sys.exit(0))
-    READY.unlink(missing_ok=True)
+    for signum in (signal.SIGTERM, signal.SIGINT):
+        signal.signal(signum, lambda *_: sys.exit(0))
+    READY_FILE.unlink(missing_ok=True)
     home = Home(Path(os.environ["AURORA_LAB_HOME"]))
-    cluster = wanted(home, os.environ)
+    cluster = cluster_from_environment(home, os.environ)
     try:
-        given = parameters(arguments)
-        region = start_meanwhile(home, cluster.name)
-        there = cluster.rds.describe_db_clusters()["DBClusters"]
-        if cluster.name not in {each["DBClusterIdentifier"] for each in there}:
-            create(cluster, given)
-        cluster.wait()
-        tell(cluster)
-        READY.touch()
-        return until_it_ends(region)
+        cluster_parameters = parse_parameters(arguments)
+        region_pid = start_region_and_load_boto3(home, cluster.name)
+        existing = cluster.rds.describe_db_clusters()["DBClusters"]
+        if cluster.name not in {description["DBClusterIdentifier"] for description in existing}:
+            create_cluster(cluster, cluster_parameters)
+        cluster.wait_until_healthy()
+        print_endpoints(cluster)
+        READY_FILE.touch()
+        return wait_for_region_exit(region_pid)
     except (client.RegionError, psycopg.Error, TimeoutError, ValueError) as error:
         click.echo(error, err=True)
         return 1
@@ -71,36 +71,39 @@ def main(arguments: Sequence[str]) -> int:
         client.stop_region(home)
 
 
-def start_meanwhile(home: Home, cluster: str) -> int:
-    """Like `start`, and load boto3 meanwhile, which takes half as long."""
-    with ThreadPoolExecutor(1) as thread:
-        started = thread.submit(start, home, cluster)
+def start_region_and_load_boto3(home: Home, cluster: str) -> int:
+    """Run `start_region` while loading boto3, which takes half as long. Return the region's process ID."""
+    with ThreadPoolExecutor(1) as executor:
+        future = executor.submit(start_region, home, cluster)
         import boto3  # noqa: PLC0415
 
         boto3.client("rds", DEFAULT_REGION, aws_access_key_id=DUMMY_KEY, aws_secret_access_key=DUMMY_SECRET)
-        return started.result()
+        return future.result()
 
 
-def wanted(home: Home, environ: Mapping[str, str]) -> ProgramCluster:
-    """The cluster that the container's variables describe."""
+def cluster_from_environment(home: Home, environ: Mapping[str, str]) -> ProgramCluster:
     user = environ.get("POSTGRES_USER") or "postgres"
     login = Login(user, environ.get("POSTGRES_PASSWORD") or "postgres", environ.get("POSTGRES_DB") or user)
     return ProgramCluster(home, environ.get("DB_CLUSTER_IDENTIFIER") or "aurora", login)
 
 
-def parameters(arguments: Sequence[str]) -> dict[str, str]:
-    """The parameters in `postgres -c NAME=VALUE …`. Raises ValueError."""
-    words = list(arguments)
-    if words[:1] == ["postgres"]:
-        del words[0]
-    pairs = [word.partition("=") for word in words[1::2]]
-    if any(word != "-c" for word in words[::2]) or len(words) % 2 or not all(value for *_, value in pairs):
-        raise ValueError(f"{' '.join(words)!r} isn't understood. Set parameters with `-c NAME=VALUE`.")
-    return {name: value for name, _, value in pairs if name not in NOBODYS}
+def parse_parameters(arguments: Sequence[str]) -> dict[str, str]:
+    """Return the parameters in `postgres -c NAME=VALUE …`. Raise ValueError for any other arguments."""
+    tokens = list(arguments)
+    if tokens[:1] == ["postgres"]:
+        del tokens[0]
+    pairs = [token.partition("=") for token in tokens[1::2]]
+    if (
+        any(token != "-c" for token in tokens[::2])
+        or len(tokens) % 2
+        or not all(value for *_, value in pairs)
+    ):
+        raise ValueError(f"{' '.join(tokens)!r} isn't understood. Set parameters with `-c NAME=VALUE`.")
+    return {name: value for name, _, value in pairs if name not in IGNORED_PARAMETERS}
 
 
-def start(home: Home, cluster: str) -> int:
-    """Start the region, which other machines can reach. Returns its process id. Raises RegionError."""
+def start_region(home: Home, cluster: str) -> int:
+    """Start the region with its ports open to other machines, and return its process ID. May raise RegionError."""
     home.ensure_private()
     if not home.state.exists():
         with closing(Store(home.state)) as store:
@@ -111,41 +114,50 @@ def start(home: Home, cluster: str) -> int:
         f"--publish={READER_PORT}={names.reader_endpoint(cluster, DNS_ID, DEFAULT_REGION)}",
     ]
 
-    def launch(given: Sequence[str], *rest: Any) -> client.RegionProcess:
-        return client.launch_subprocess([*given, *options], *rest)
+    def launch(arguments: Sequence[str], *rest: Any) -> client.RegionProcess:
+        return client.launch_subprocess([*arguments, *options], *rest)
 
-    return client.start_region(home, "embedded", templates=TEMPLATES, launcher=launch).pid
+    return client.start_region(home, "embedded", templates=TEMPLATES_FOLDER, launcher=launch).pid
 
 
-def create(cluster: ProgramCluster, given: Mapping[str, str]) -> None:
-    """Create the cluster, a writer and a reader. Raises botocore's ClientError if the API refuses something.
+def create_cluster(cluster: ProgramCluster, cluster_parameters: Mapping[str, str]) -> None:
+    """Create the cluster with a writer and a reader. Raise botocore's ClientError if the API refuses a request.
 
-    Until all are there, its password is another one, because some clients take the first answer for a sign to begin.
+    The cluster has a temporary password until both instances are available, because some clients treat the first
+    successful login as readiness.
     """
-    rds, login, first = cluster.rds, cluster.login, secrets.token_hex(12)
-    group = {"DBClusterParameterGroupName": parameter_group(rds, cluster.name, given)} if given else {}
-    cluster.create(2, MasterUserPassword=first, DatabaseName=login.database, **group)
-    wait_or_raise(partial(is_available, cluster), f"{cluster.name} is available", READY_SECONDS, POLL_SECONDS)
-    cluster.wait()
-    if len(login.password) >= SHORTEST_PASSWORD:
-        changed = {"MasterUserPassword": login.password, "ApplyImmediately": True}
-        rds.modify_db_cluster(DBClusterIdentifier=cluster.name, **changed)
+    rds, login, temporary_password = cluster.rds, cluster.login, secrets.token_hex(12)
+    group = (
+        {"DBClusterParameterGroupName": create_parameter_group(rds, cluster.name, cluster_parameters)}
+        if cluster_parameters
+        else {}
+    )
+    cluster.create(2, MasterUserPassword=temporary_password, DatabaseName=login.database, **group)
+    wait_or_raise(
+        partial(are_instances_available, cluster),
+        f"{cluster.name} is available",
+        READY_TIMEOUT_SECONDS,
+        POLL_SECONDS,
+    )
+    cluster.wait_until_healthy()
+    if len(login.password) >= MIN_PASSWORD_LENGTH:
+        params = {"MasterUserPassword": login.password, "ApplyImmediately": True}
+        rds.modify_db_cluster(DBClusterIdentifier=cluster.name, **params)
     else:
         # RDS refuses passwords such as `test`, but SQL may set them.
         user, password = sql.Identifier(login.user), sql.Literal(login.password)
-        with cluster.connect(password=first) as connection:
+        with cluster.connect(password=temporary_password) as connection:
             connection.execute(sql.SQL("ALTER ROLE {} PASSWORD {}").format(user, password))
-    wait_or_raise(partial(answers, cluster), f"{login.user} can sign in")
+    wait_or_raise(partial(can_sign_in, cluster), f"{login.user} can sign in")
 
 
-def is_available(cluster: ProgramCluster) -> bool:
-    """Whether all instances are, by a question that costs the region a sixth of what `cluster.wait` asks."""
+def are_instances_available(cluster: ProgramCluster) -> bool:
+    """Check the instances with a request that costs the region a sixth of a full health check."""
     instances = cluster.rds.describe_db_instances()["DBInstances"]
     return all(instance["DBInstanceStatus"] == "available" for instance in instances)
 
 
-def answers(cluster: ProgramCluster) -> bool:
-    """Whether the program's user can sign in."""
+def can_sign_in(cluster: ProgramCluster) -> bool:
     try:
         cluster.connect().close()
     except psycopg.OperationalError:
@@ -153,21 +165,21 @@ def answers(cluster: ProgramCluster) -> bool:
     return True
 
 
-def tell(cluster: ProgramCluster) -> None:
-    """Say where everything is; a line for each instance, as PostgreSQL does, for which Testcontainers waits."""
+def print_endpoints(cluster: ProgramCluster) -> None:
+    """Print the ports and host names, with PostgreSQL's ready message, which Testcontainers waits for."""
     click.echo(f"AWS API: port {API_PORT}")
-    for what, port, name in (
+    for role, port, name in (
         ("writer", WRITER_PORT, cluster.endpoint),
         ("reader", READER_PORT, cluster.reader_endpoint),
     ):
-        click.echo(f"{what}: database system is ready to accept connections on port {port}, also as {name}")
+        click.echo(f"{role}: database system is ready to accept connections on port {port}, also as {name}")
 
 
-def until_it_ends(region: int) -> int:
-    """Wait for the region's process, and for those that lost their parent. Returns the region's exit code."""
+def wait_for_region_exit(region_pid: int) -> int:
+    """Reap child processes, including orphans, until the region exits. Return its exit code."""
     while True:
-        process, status = os.wait()
-        if process == region:
+        pid, status = os.wait()
+        if pid == region_pid:
             return os.waitstatus_to_exitcode(status)
 
 

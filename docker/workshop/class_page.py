@@ -1,7 +1,7 @@
-"""The class at a glance: /services/class/ of the hub, which starts this. Only who may administer the hub sees it.
+"""The class dashboard, a JupyterHub service at /services/class/ that only hub administrators can open.
 
-It has a page for the teacher, with each learner, and one for the projector, with no names: /services/class/room. Both
-read what each learner's region has noted, as `aurora-lab class` does.
+The teacher's page lists each learner. The page for the projector, /services/class/room, shows no names. Both read the
+progress that each learner's region has recorded, as `aurora-lab class` does.
 """
 
 import json
@@ -24,11 +24,11 @@ from aurora_lab.course.classroom import (
 )
 from aurora_lab.course.places import find_places, read_catalog
 
-PAGES = Path(__file__).parent
+PAGES_FOLDER = Path(__file__).parent
 
 
-class OfTeacher(HubOAuthenticated, RequestHandler):
-    """Lets in whoever may administer the hub."""
+class AdminOnlyHandler(HubOAuthenticated, RequestHandler):
+    """Rejects users who aren't hub administrators."""
 
     def prepare(self) -> None:
         user = self.get_current_user()
@@ -36,21 +36,21 @@ class OfTeacher(HubOAuthenticated, RequestHandler):
             raise HTTPError(403, "Sign in as teacher.")
 
 
-class Page(OfTeacher):
-    """A page; it asks for `now` each second."""
+class PageHandler(AdminOnlyHandler):
+    """Serves an HTML page, which polls the `now` URL every second."""
 
     def initialize(self, file: str) -> None:
-        self.file = PAGES / file
+        self.file = PAGES_FOLDER / file
 
     @authenticated
     def get(self) -> None:
-        # The hub takes a script's question only with the token of the page that it's from.
+        # The hub accepts a script's request only with the XSRF token of its page.
         token = json.dumps(self.xsrf_token.decode())
         self.write(self.file.read_text(encoding="utf-8").replace('"TOKEN"', token))
 
 
-class Now(OfTeacher):
-    """The class as it is, in one lesson: for the teacher, or for the room."""
+class ProgressHandler(AdminOnlyHandler):
+    """Serves the class's current progress in one lesson as JSON, for the teacher or for the projector."""
 
     @authenticated
     def get(self) -> None:
@@ -66,16 +66,16 @@ class Now(OfTeacher):
             self.set_status(404)
             self.write({"error": str(error)})
             return
-        shown = projector_view_json if self.get_query_argument("view", "") == "room" else teacher_view_json
-        self.write(shown(read_class_status(folder, entry.number) if learners else [], entry))
+        render = projector_view_json if self.get_query_argument("view", "") == "room" else teacher_view_json
+        self.write(render(read_class_status(folder, entry.number) if learners else [], entry))
 
 
 if __name__ == "__main__":
     prefix, address = os.environ["JUPYTERHUB_SERVICE_PREFIX"], urlparse(os.environ["JUPYTERHUB_SERVICE_URL"])
     handlers = [
-        (prefix, Page, {"file": "class_page.html"}),
-        (f"{prefix}room", Page, {"file": "room_page.html"}),
-        (f"{prefix}now", Now),
+        (prefix, PageHandler, {"file": "class_page.html"}),
+        (f"{prefix}room", PageHandler, {"file": "room_page.html"}),
+        (f"{prefix}now", ProgressHandler),
         (f"{prefix}oauth_callback", HubOAuthCallbackHandler),
     ]
     Application(handlers, cookie_secret=os.urandom(32)).listen(address.port, address.hostname)

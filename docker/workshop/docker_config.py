@@ -1,25 +1,26 @@
-"""The hub of compose.yml: signs in as jupyterhub_config.py says, and starts each learner in a container.
+"""JupyterHub's configuration for compose.yml: the sign-in of jupyterhub_config.py, and one container per learner.
 
-Learners cannot read each other's files, nor the machine's. The class's password still opens every learner's door.
+Learners can't read each other's files or the host's. Anyone with the class's password can still sign in as any
+learner.
 """
 
 from pathlib import Path
 
-c = get_config()  # noqa: F821 - JupyterHub's
-# By its full path: what is not found would be passed over without a word, the sign-in with it.
+c = get_config()  # noqa: F821 - defined by JupyterHub
+# Use the full path. JupyterHub silently skips a file that it can't find, which would drop the sign-in settings.
 load_subconfig(str(Path(__file__).with_name("jupyterhub_config.py")))  # noqa: F821
 
 c.JupyterHub.spawner_class = "docker"
 c.JupyterHub.hub_ip = "0.0.0.0"
 c.JupyterHub.hub_connect_ip = "hub"
-# Learners' regions lie in volumes that the hub does not see.
+# The class dashboard can't work here, because the hub can't see the volumes with the learners' regions.
 c.JupyterHub.services = []
 c.DockerSpawner.image = "aurora-lab/workshop"
 c.DockerSpawner.network_name = "aurora-workshop"
 c.DockerSpawner.remove = True
-# What a learner has made lies in a volume and outlives the container: `docker volume ls`.
+# A learner's work is kept in a volume that outlives the container. See `docker volume ls`.
 c.DockerSpawner.volumes = {"aurora-workshop-{username}": "/home/learner"}
 
-# The most that one learner may take. README.md says what one usually takes.
+# Limits per learner. README.md gives the typical usage.
 c.DockerSpawner.mem_limit = "2G"
 c.DockerSpawner.cpu_limit = 2

@@ -1,10 +1,10 @@
-"""A workshop on one machine, without Docker: each learner gets a region and a JupyterLab of their own.
+"""A workshop on one machine, without Docker. Each learner gets a region and a JupyterLab.
 
     uv run --group workshop jupyterhub -f docker/workshop/jupyterhub_config.py
 
-Learners open http://THIS-MACHINE:8000, choose a name and type the class's password. It keeps out whoever does not have
-it, and nobody else: all servers run as you, so a learner who wants to can read your files and those of the others.
-Run it as a user who owns nothing else, and never as root. Without HTTPS before it, passwords travel in clear text.
+Learners open http://THIS-MACHINE:8000, choose a name and enter the class's password. The password only keeps out
+strangers. All servers run as your user, so a learner can read your files and those of other learners. Run the hub as
+a user who owns nothing else, and never as root. Without an HTTPS proxy in front, passwords travel in clear text.
 """
 
 import atexit
@@ -19,9 +19,9 @@ import psutil
 
 from aurora_lab.course.classroom import stop_regions
 
-c = get_config()  # noqa: F821 - JupyterHub's
+c = get_config()  # noqa: F821 - defined by JupyterHub
 
-# All of the workshop lies here: a folder for each learner below `learners`, and the hub's own files.
+# This folder holds the hub's files, and one folder per learner under `learners`.
 folder = Path(os.environ.get("WORKSHOP_FOLDER", "~/aurora-workshop")).expanduser().absolute()
 folder.mkdir(mode=0o700, parents=True, exist_ok=True)
 os.chdir(folder)
@@ -29,7 +29,7 @@ os.chdir(folder)
 if hasattr(os, "geteuid") and os.geteuid() == 0:
     print("You are root, and so is every learner: run this as a user who owns nothing else.", flush=True)  # noqa: T201
 
-# The passwords are made at the first start and stay. To choose them yourself, write them to these files.
+# The passwords are generated at the first start and then kept. To choose your own, write them to these files.
 for name, characters in (("password", 8), ("teacher-password", 32)):
     if not Path(name).exists() or not Path(name).read_text().strip():
         Path(name).write_text(secrets.token_hex(characters // 2))
@@ -48,21 +48,21 @@ c.JupyterHub.spawner_class = "aurora_lab.cli.teaching.hub_spawner.ForkingSpawner
 c.SimpleLocalProcessSpawner.home_dir_template = f"{folder}/learners/{{username}}"
 c.SimpleLocalProcessSpawner.environment = {"AURORA_LAB_HOME": lambda spawner: f"{spawner.home_dir}/region"}
 c.SimpleLocalProcessSpawner.cmd = ["serve", "--runtime", "embedded"]
-c.Spawner.start_timeout = c.Spawner.http_timeout = 300  # Seconds: a whole class begins at once,
-c.LocalProcessSpawner.interrupt_timeout = 60  # and ends at once.
+c.Spawner.start_timeout = c.Spawner.http_timeout = 300  # Seconds. A whole class starts at once.
+c.LocalProcessSpawner.interrupt_timeout = 60  # It also stops at once.
 atexit.register(stop_regions, folder / "learners")
-# The page on which a learner waits asks once, and gets its answer when the server is there. This proxy would give up
-# after 20 seconds, and the page would wait for ever; and it would pass on ten requests at a time, so that the eleventh
-# learner were turned away.
-START_PROXY = """
+# The page on which a learner waits sends one request, which is answered when the server is ready. By default the
+# proxy gives up after 20 seconds, which leaves the page waiting forever. It also forwards only ten requests at a
+# time, which would lock out the eleventh learner.
+PROXY_SCRIPT = """
 from tornado.httpclient import AsyncHTTPClient
 AsyncHTTPClient.configure(None, max_clients=10_000)
 from configurable_http_proxy.cli import main
 main()
 """
-c.ConfigurableHTTPProxy.command = [sys.executable, "-c", START_PROXY, "--proxy-timeout", "600000"]
+c.ConfigurableHTTPProxy.command = [sys.executable, "-c", PROXY_SCRIPT, "--proxy-timeout", "600000"]
 
-# The class at a glance, for the teacher: http://THIS-MACHINE:8000/services/class/
+# The teacher's class dashboard: http://THIS-MACHINE:8000/services/class/
 with socket.socket() as probe:
     probe.bind(("127.0.0.1", 0))
     port = probe.getsockname()[1]
@@ -72,13 +72,13 @@ c.JupyterHub.services = [
         "url": f"http://127.0.0.1:{port}",
         "command": [sys.executable, str(Path(__file__).with_name("class_page.py")), f"{folder}/learners"],
         "oauth_no_confirm": True,
-        "timeout": 300,  # The hub ends where it's late, and the machine may be busy with a first start.
+        "timeout": 300,  # The hub exits if the service is late, and a first start can keep the machine busy.
     }
 ]
 
 
-def end_children() -> None:
-    """A hub that can't start leaves its proxy and the class's page behind, and their ports are taken."""
+def terminate_children() -> None:
+    """Stop the proxy and the dashboard, which would otherwise keep their ports after a failed start of the hub."""
     children = psutil.Process().children()
     for child in children:
         with contextlib.suppress(psutil.NoSuchProcess):
@@ -86,4 +86,4 @@ def end_children() -> None:
     psutil.wait_procs(children, 10)
 
 
-atexit.register(end_children)
+atexit.register(terminate_children)

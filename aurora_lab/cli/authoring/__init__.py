@@ -1,1 +1,1 @@
-"""How lessons are built from their sources, and handed out."""
+"""Tools that lint lesson sources and build notebooks, notes and handouts from them."""

@@ -1,1 +1,1 @@
-"""`aurora-lab bench`: measures the lab, and compares each figure with the best that this machine can do."""
+"""`aurora-lab bench`: benchmarks the lab, and compares each result with a baseline on the same machine."""

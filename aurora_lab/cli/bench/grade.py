@@ -1,11 +1,14 @@
-"""`aurora-lab bench grade`: grades submissions of lesson 05 with our grader, nbgrader and otter, in one run.
+"""`aurora-lab bench grade`: compares our grader with nbgrader and otter on submissions of lesson 05.
 
-All three run the same cells of the same solved notebook on real databases, held in memory. nbgrader is set up as in
-`docker/grading/nbgrader_config.py`: each submission gets its own region, or one learner's clusters would count for the
-next. otter can't do that, so it gets one region that is already running (the lesson cleans up after itself). Both run
-submissions as the grader's own user, start each kernel and each `aws` anew, and let the notebook's own check decide.
-Our grader gives each submission its own region and user, forks kernels and `aws` from processes that have loaded them,
-and grades several at once; the others grade one at a time.
+All three run the same solved notebook against real databases held in memory.
+
+nbgrader is configured by `docker/grading/nbgrader_config.py`. Each submission gets its own region, so that one
+learner's clusters don't count for the next. otter can't do that, so it shares one running region (the lesson cleans
+up after itself). Both run one submission at a time as the grader's user, start each kernel and `aws` process from
+scratch, and trust the notebook's own checks.
+
+Our grader gives each submission its own region and user, forks kernels and `aws` from preloaded processes, and grades
+in parallel.
 """
 
 from __future__ import annotations
@@ -32,20 +35,21 @@ from rich.table import Table
 from aurora_lab.course import notebooks
 from aurora_lab.course.lab import CHECK_MODE_ENV_VAR
 from aurora_lab.course.places import find_places
-from aurora_lab.grader.forked import compile_packages, sharing
+from aurora_lab.grader.batch import default_job_count, grade_notebooks
+from aurora_lab.grader.bytecode import compile_packages
+from aurora_lab.grader.forked import sharing
 from aurora_lab.grader.fresh_region import GRADING_SCALE, fresh_region
-from aurora_lab.grader.grade import Options
-from aurora_lab.grader.many import at_a_time, grade_class
+from aurora_lab.grader.grade import GradeOptions
 
 LESSON = "05"
 SUBMISSIONS = 20
-STARTS = 3
-OTTER = "otter-grader==7.0.0"
-WITH_NBGRADER = "a region for each, as docker/grading sets it up; aws started anew"
-WITH_OTTER = "region shared, already running; aws started anew"
-TIMES = 3
-"""The promised ratio."""
-LONGEST_SECONDS = 3600.0
+STARTUP_ROUNDS = 3
+OTTER_REQUIREMENT = "otter-grader==7.0.0"
+NBGRADER_NOTE = "a region for each, as docker/grading sets it up; aws started anew"
+OTTER_NOTE = "region shared, already running; aws started anew"
+MIN_SPEEDUP = 3
+"""The target: how many times as fast as each other tool our grader must be."""
+COMMAND_TIMEOUT_SECONDS = 3600.0
 
 
 class NotMeasuredError(Exception):
@@ -53,14 +57,16 @@ class NotMeasuredError(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class Figure:
+class GraderResult:
+    """One grader's result. The field names are the keys of the JSON report."""
+
     how: str
     seconds: float
-    """For each submission, on average."""
+    """The mean time per submission."""
     points: float
-    """The average of a submission, which must be the same for all three."""
+    """The mean points per submission, which must be the same for all three graders."""
     cpu: float
-    """Processor seconds for each submission, including other work on this machine."""
+    """CPU seconds per submission, including other work on this machine."""
     note: str = ""
 
     @property
@@ -68,79 +74,84 @@ class Figure:
         return 60.0 / self.seconds
 
 
-def measure(count: int = SUBMISSIONS, sandbox: str = "auto") -> list[Figure]:
-    """Measure our grader, nbgrader, ours again, and otter. Says on standard error which of them isn't available.
+def measure_graders(count: int = SUBMISSIONS, sandbox: str = "auto") -> list[GraderResult]:
+    """Measure our grader, nbgrader, ours again, and otter. Report unavailable tools on standard error.
 
-    Our figure is the mean of both runs, since a shared machine's speed changes within minutes.
+    Our result is the mean of both runs, because a shared machine's speed changes within minutes.
     """
-    # For all three, since an installation in use has its bytecode.
+    # Compile bytecode for all three, as any installation in use would have it.
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     compile_packages()
-    _tell(f"Grading {count} submissions of lesson {LESSON} four times: here …")
-    figures = ours(count, at_a_time(), sandbox)
-    last = figures[0]
+    _print_progress(f"Grading {count} submissions of lesson {LESSON} four times. With our grader …")
+    results = measure_our_grader(count, default_job_count(), sandbox)
+    last = results[0]
     with (
         tempfile.TemporaryDirectory(prefix="aurora-lab-bench-") as name,
         sharing("embedded") as shared,
         fresh_region(GRADING_SCALE, "embedded", shared) as region,
     ):
         environment = region.environment()
-        others: tuple[Callable[[Path, Mapping[str, str], int], Figure], ...] = (nbgrader, otter)
-        for other in others:
-            folder = Path(name) / other.__name__
+        other_graders: dict[str, Callable[[Path, Mapping[str, str], int], GraderResult]] = {
+            "nbgrader": measure_nbgrader,
+            "otter": measure_otter,
+        }
+        for tool, measure in other_graders.items():
+            folder = Path(name) / tool
             folder.mkdir()
-            _tell(f"{last.seconds:.2f} s each. With {other.__name__} …")
+            _print_progress(f"{last.seconds:.2f} s each. With {tool} …")
             try:
-                last = other(folder, environment, count)
-                figures.append(last)
+                last = measure(folder, environment, count)
+                results.append(last)
             except NotMeasuredError as error:
-                _tell(f"{other.__name__} was not measured: {error}")
-            if other is nbgrader:
-                _tell(f"{last.seconds:.2f} s each. Here once more …")
-                figures[:2] = map(_mean, figures[:2], ours(count, at_a_time(), sandbox))
-                last = figures[0]
-    return figures
+                _print_progress(f"{tool} was not measured: {error}")
+            if measure is measure_nbgrader:
+                _print_progress(f"{last.seconds:.2f} s each. With our grader again …")
+                results[:2] = map(
+                    _mean_result, results[:2], measure_our_grader(count, default_job_count(), sandbox)
+                )
+                last = results[0]
+    return results
 
 
-def _mean(one: Figure, other: Figure) -> Figure:
-    return replace(one, seconds=(one.seconds + other.seconds) / 2, cpu=(one.cpu + other.cpu) / 2)
+def _mean_result(first: GraderResult, second: GraderResult) -> GraderResult:
+    return replace(first, seconds=(first.seconds + second.seconds) / 2, cpu=(first.cpu + second.cpu) / 2)
 
 
-def _tell(what: str) -> None:
-    """Report the progress: the whole run takes a quarter of an hour."""
-    click.echo(what, err=True)
+def _print_progress(message: str) -> None:
+    """Print progress, because the whole run takes a quarter of an hour."""
+    click.echo(message, err=True)
 
 
-def ours(count: int, jobs: int, sandbox: str) -> list[Figure]:
-    """Our figures with and without the time that regions take to start and stop."""
+def measure_our_grader(count: int, jobs: int, sandbox: str) -> list[GraderResult]:
+    """Return two results: with and without the time that regions take to start and stop."""
     starts = []
     with sharing("embedded") as shared:
-        for _ in range(STARTS):
-            with _Watch() as start, fresh_region(GRADING_SCALE, "embedded", shared):
+        for _ in range(STARTUP_ROUNDS):
+            with _Stopwatch() as start, fresh_region(GRADING_SCALE, "embedded", shared):
                 pass
             starts.append(start)
-    start = sorted(starts, key=lambda item: item.seconds)[STARTS // 2]
-    options = Options(lesson=LESSON, runtime="embedded", scale=GRADING_SCALE, sandbox=sandbox)
-    with _Watch() as watch:
-        graded = grade_class([_solved()] * count, options, jobs)
-    if trouble := [item.trouble for item in graded if item.trouble]:
-        raise NotMeasuredError(trouble[0])
+    start = sorted(starts, key=lambda item: item.seconds)[STARTUP_ROUNDS // 2]
+    options = GradeOptions(lesson=LESSON, runtime="embedded", scale=GRADING_SCALE, sandbox=sandbox)
+    with _Stopwatch() as stopwatch:
+        graded = grade_notebooks([_solved_notebook_path()] * count, options, jobs)
+    if errors := [item.trouble for item in graded if item.trouble]:
+        raise NotMeasuredError(errors[0])
     points = sum(item.points for item in graded) / count
-    seconds, cpu, kept = watch.seconds / count, watch.cpu / count, graded[0].sandbox
+    seconds, cpu, sandbox_used = stopwatch.seconds / count, stopwatch.cpu / count, graded[0].sandbox
     return [
-        Figure(f"ours, a region for each, {jobs} at a time", seconds, points, cpu, kept),
-        Figure(
+        GraderResult(f"ours, a region for each, {jobs} at a time", seconds, points, cpu, sandbox_used),
+        GraderResult(
             "ours, without starting and stopping regions",
             seconds - start.seconds / jobs,
             points,
             cpu - start.cpu,
-            kept,
+            sandbox_used,
         ),
     ]
 
 
-def nbgrader(folder: Path, environment: Mapping[str, str], count: int) -> Figure:
-    inside = {
+def measure_nbgrader(folder: Path, environment: Mapping[str, str], count: int) -> GraderResult:
+    tool_environment = {
         **environment,
         CHECK_MODE_ENV_VAR: "raise",
         "JUPYTER_CONFIG_DIR": f"{folder}/config",
@@ -150,64 +161,70 @@ def nbgrader(folder: Path, environment: Mapping[str, str], count: int) -> Figure
     shutil.copy(find_places().root / "docker" / "grading" / "nbgrader_config.py", folder)
     source = folder / "source" / "lesson"
     source.mkdir(parents=True)
-    shutil.copy(_solved(), source)
-    _run([*command, "generate_assignment", "lesson"], folder, inside)
-    released = notebooks.read(folder / "release" / "lesson" / _solved().name)
-    answers = {cell.id: cell.source for cell in notebooks.read(_solved()).cells}
+    shutil.copy(_solved_notebook_path(), source)
+    _run_tool([*command, "generate_assignment", "lesson"], folder, tool_environment)
+    released = notebooks.read(folder / "release" / "lesson" / _solved_notebook_path().name)
+    answers = {cell.id: cell.source for cell in notebooks.read(_solved_notebook_path()).cells}
     for cell in released.cells:
         if notebooks.cell_mark(cell).get("role") in ("answer", "prediction"):
             cell.source = answers[notebooks.cell_mark(cell)["id"]]
     for number in range(count):
         submitted = folder / "submitted" / f"learner{number:02}" / "lesson"
         submitted.mkdir(parents=True)
-        (submitted / _solved().name).write_text(notebooks.dumps(released), encoding="utf-8")
-    with _Watch() as watch:
-        _run([*command, "autograde", "lesson"], folder, inside)
-    _run([*command, "export"], folder, inside)
+        (submitted / _solved_notebook_path().name).write_text(notebooks.dumps(released), encoding="utf-8")
+    with _Stopwatch() as stopwatch:
+        _run_tool([*command, "autograde", "lesson"], folder, tool_environment)
+    _run_tool([*command, "export"], folder, tool_environment)
     with (folder / "grades.csv").open() as file:
         scores = [float(row["score"]) for row in csv.DictReader(file)]
-    return Figure(
-        "nbgrader autograde", watch.seconds / count, sum(scores) / count, watch.cpu / count, WITH_NBGRADER
+    return GraderResult(
+        "nbgrader autograde",
+        stopwatch.seconds / count,
+        sum(scores) / count,
+        stopwatch.cpu / count,
+        NBGRADER_NOTE,
     )
 
 
-def otter(folder: Path, environment: Mapping[str, str], count: int) -> Figure:
-    """Measure `otter run` of each submission. It's installed for this only."""
+def measure_otter(folder: Path, environment: Mapping[str, str], count: int) -> GraderResult:
+    """Measure `otter run` for each submission, using a temporary installation."""
     uv = shutil.which("uv")
     if uv is None:
-        raise NotMeasuredError("uv is not here to install it for a while")
-    command = [uv, "run", "--no-project", "--python", sys.executable, "--with", OTTER]
-    # Its own packages first, then all that this environment has.
-    inside = {**environment, "PYTHONPATH": os.pathsep.join(path for path in sys.path if path)}
-    inside = {name: value for name, value in inside.items() if name != "VIRTUAL_ENV"}
-    submission, grader = _for_otter(folder)
-    _run([*command, "otter", "--version"], folder, inside)
+        raise NotMeasuredError("uv is needed to install it temporarily, but was not found")
+    command = [uv, "run", "--no-project", "--python", sys.executable, "--with", OTTER_REQUIREMENT]
+    # otter's own packages come first, then those of this environment.
+    tool_environment = {**environment, "PYTHONPATH": os.pathsep.join(path for path in sys.path if path)}
+    tool_environment = {name: value for name, value in tool_environment.items() if name != "VIRTUAL_ENV"}
+    submission, grader = _write_otter_files(folder)
+    _run_tool([*command, "otter", "--version"], folder, tool_environment)
     scores = []
-    with _Watch() as watch:
+    with _Stopwatch() as stopwatch:
         for number in range(count):
             out = folder / f"out{number}"
             out.mkdir()
             call = [*command, "otter", "run", "--no-logo", "-a", str(grader), "-o", str(out), str(submission)]
-            _run(call, folder, inside)
+            _run_tool(call, folder, tool_environment)
     for number in range(count):
         out = folder / f"out{number}"
-        found: dict[str, Any] = json.loads((out / "results.json").read_text(encoding="utf-8"))
-        scores.append(sum(item["score"] for item in found["tests"] if "score" in item))
-    return Figure("otter run", watch.seconds / count, sum(scores) / count, watch.cpu / count, WITH_OTTER)
+        report: dict[str, Any] = json.loads((out / "results.json").read_text(encoding="utf-8"))
+        scores.append(sum(item["score"] for item in report["tests"] if "score" in item))
+    return GraderResult(
+        "otter run", stopwatch.seconds / count, sum(scores) / count, stopwatch.cpu / count, OTTER_NOTE
+    )
 
 
-def _for_otter(folder: Path) -> tuple[Path, Path]:
-    """The solved notebook with otter's checks in place of ours, and the archive for its grader."""
-    made = notebooks.read(_solved())
+def _write_otter_files(folder: Path) -> tuple[Path, Path]:
+    """Write the solved notebook with otter's checks in place of ours, and its autograder zip. Return both."""
+    notebook = notebooks.read(_solved_notebook_path())
     names: dict[str, str] = {}
-    for cell in made.cells:
+    for cell in notebook.cells:
         mark = notebooks.cell_mark(cell)
         if mark.get("role") == "check":
             names[mark["exercise"]] = f"q{len(names) + 1}"
             cell.source = f'grader.check("{names[mark["exercise"]]}")'
-    made.cells.insert(0, notebooks.new_code_cell("import otter\ngrader = otter.Notebook()", "otter"))
+    notebook.cells.insert(0, notebooks.new_code_cell("import otter\ngrader = otter.Notebook()", "otter"))
     submission = folder / "submission.ipynb"
-    submission.write_text(notebooks.dumps(made), encoding="utf-8")
+    submission.write_text(notebooks.dumps(notebook), encoding="utf-8")
     archive = folder / "autograder.zip"
     config = {"lang": "python", "show_stdout": True}
     with zipfile.ZipFile(archive, "w") as file:
@@ -223,65 +240,68 @@ def _for_otter(folder: Path) -> tuple[Path, Path]:
     return submission, archive
 
 
-def _solved() -> Path:
+def _solved_notebook_path() -> Path:
     return find_places().source_path(LESSON).with_suffix(".ipynb")
 
 
-class _Watch:
-    """Measures a block's seconds, and the machine's processor seconds meanwhile."""
+class _Stopwatch:
+    """Measures a block's wall-clock seconds, and the whole machine's CPU seconds during it."""
 
     seconds = 0.0
     cpu = 0.0
 
-    def __enter__(self) -> _Watch:
-        self._begun, self._spent = time.perf_counter(), _spent()
+    def __enter__(self) -> _Stopwatch:
+        self._started, self._cpu_at_start = time.perf_counter(), _system_cpu_seconds()
         return self
 
     def __exit__(self, *_: object) -> None:
-        self.seconds, self.cpu = time.perf_counter() - self._begun, _spent() - self._spent
+        self.seconds, self.cpu = (
+            time.perf_counter() - self._started,
+            _system_cpu_seconds() - self._cpu_at_start,
+        )
 
 
-def _spent() -> float:
-    """Processor seconds that this machine has spent since it started."""
+def _system_cpu_seconds() -> float:
+    """Return the CPU seconds that this machine has used since boot."""
     times = psutil.cpu_times()
     return float(times.user + times.system + getattr(times, "nice", 0.0))
 
 
-def _run(command: Sequence[str], folder: Path, environment: Mapping[str, str]) -> None:
-    """Raises NotMeasuredError if the command fails."""
+def _run_tool(command: Sequence[str], folder: Path, environment: Mapping[str, str]) -> None:
+    """Raise NotMeasuredError if the command fails."""
     try:
-        done = subprocess.run(
+        result = subprocess.run(
             command,
             cwd=folder,
             env=dict(environment),
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,
-            timeout=LONGEST_SECONDS,
+            timeout=COMMAND_TIMEOUT_SECONDS,
             check=False,
         )
     except (OSError, subprocess.TimeoutExpired) as error:
         raise NotMeasuredError(str(error)) from error
-    if done.returncode != 0:
-        said = (done.stderr or done.stdout).strip().splitlines()
-        raise NotMeasuredError(" ".join(said[-3:]))
+    if result.returncode != 0:
+        output_lines = (result.stderr or result.stdout).strip().splitlines()
+        raise NotMeasuredError(" ".join(output_lines[-3:]))
 
 
-def run(count: int = SUBMISSIONS, as_json: bool = False, sandbox: str = "auto") -> int:
-    """Measure and print. Returns 0 if our grader is at least `TIMES` as fast as each other tool, else 1."""
-    figures = measure(count, sandbox)
-    mine, others = figures[0], figures[2:]
-    kept = bool(others) and all(other.seconds >= TIMES * mine.seconds for other in others)
+def run_grading_benchmark(count: int = SUBMISSIONS, as_json: bool = False, sandbox: str = "auto") -> int:
+    """Measure and print. Return 0 if our grader is `MIN_SPEEDUP` times as fast as each other tool, else 1."""
+    results = measure_graders(count, sandbox)
+    our_result, others = results[0], results[2:]
+    target_met = bool(others) and all(other.seconds >= MIN_SPEEDUP * our_result.seconds for other in others)
     if as_json:
         click.echo(
-            json.dumps([{**asdict(item), "per_minute": item.per_minute} for item in figures], indent=1)
+            json.dumps([{**asdict(item), "per_minute": item.per_minute} for item in results], indent=1)
         )
-        return 0 if kept else 1
+        return 0 if target_met else 1
     table = Table(title=f"{count} submissions of lesson {LESSON}", title_justify="left")
     for title in ("how", "a minute", "s each", "CPU s each", "ours is", "points"):
         table.add_column(title, justify="left" if title == "how" else "right")
-    for item in figures:
-        ratio = f"{item.seconds / mine.seconds:.2f} x as fast" if item in others else ""
+    for item in results:
+        ratio = f"{item.seconds / our_result.seconds:.2f} x as fast" if item in others else ""
         cells = [
             f"{item.per_minute:.1f}",
             f"{item.seconds:.1f}",
@@ -291,7 +311,9 @@ def run(count: int = SUBMISSIONS, as_json: bool = False, sandbox: str = "auto") 
         ]
         table.add_row(item.how, *cells)
     Console().print(table)
-    for item in (mine, *others):
+    for item in (our_result, *others):
         click.echo(f"{item.how}: {item.note}.")
-    click.echo(f"Promise: at least {TIMES} x as fast as each other tool: {'kept' if kept else 'NOT KEPT'}.")
-    return 0 if kept else 1
+    click.echo(
+        f"Promise: at least {MIN_SPEEDUP} x as fast as each other tool: {'kept' if target_met else 'NOT KEPT'}."
+    )
+    return 0 if target_met else 1

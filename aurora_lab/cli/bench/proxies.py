@@ -1,4 +1,4 @@
-"""Measures many clients that share a few connections, through an RDS Proxy and, if it's installed, PgBouncer."""
+"""Benchmarks many clients that share a few connections through RDS Proxy and, if installed, PgBouncer."""
 
 from __future__ import annotations
 
@@ -15,72 +15,86 @@ from typing import TYPE_CHECKING, Any
 
 import psycopg
 
-from aurora_lab.cli.bench.region import DEADLINE_SECONDS, PASSWORD, USER, Row, until_answer
-from aurora_lab.cli.bench.sql import Login, failover_gap, login, pgbench, rate, ways
+from aurora_lab.cli.bench.failover import failover_downtime
+from aurora_lab.cli.bench.pgbench import (
+    PgbenchLogin,
+    parse_tps,
+    router_and_server_addresses,
+    run_pgbench,
+    tls_login,
+)
+from aurora_lab.cli.bench.region import PASSWORD, TIMEOUT_SECONDS, USER, wait_until_connectable
+from aurora_lab.cli.bench.report import ResultRow
 from aurora_lab.emulator.runtime.ports import find_free_port
 from aurora_lab.testing.cluster import ProgramCluster
-from aurora_lab.testing.own_region import aws
+from aurora_lab.testing.temporary_region import aws_client
 
 if TYPE_CHECKING:
-    from aurora_lab.cli.bench.region import Bench
+    from aurora_lab.cli.bench.region import BenchRegion
 
 CLIENTS = 200
-SHARED = 9
+POOL_SIZE = 9
 """Connections to the database: 2 % of what a db.t4g.medium allows."""
-PERCENT = 2
+POOL_PERCENT = 2
 SLICES = 3
-TRANSACTIONS = 200
-"""For each client in a slice. Not a time: pgbench would count it from before its clients have connected."""
-NAME = "bench"
+TRANSACTIONS_PER_CLIENT = 200
+"""Each slice runs a fixed count, because pgbench's time limit would include connecting the clients."""
+PROXY_NAME = "bench"
 
 
-def transactions_per_second(bench: Bench) -> list[Row]:
-    """Medians of `pgbench -S` with many clients, in alternating slices."""
-    found: dict[str, list[float]] = {}
+def measure_throughput(bench: BenchRegion) -> list[ResultRow]:
+    """Return the median rates of `pgbench -S` with many clients, measured in alternating slices."""
+    samples: dict[str, list[float]] = {}
     with (
-        bench.for_now(1, "db.t4g.medium") as cluster,
-        _proxy(cluster) as endpoint,
-        _pgbouncer(ways(cluster)[1][1], bench.home.certificates) as port,
+        bench.temporary_cluster(1, "db.t4g.medium") as cluster,
+        _temporary_proxy(cluster) as endpoint,
+        _run_pgbouncer(router_and_server_addresses(cluster)[1][1], bench.home.certificates) as port,
     ):
-        through, past = ways(cluster)
-        logins = {"direct": login(cluster, past), "proxy": login(cluster, through, endpoint)}
+        router, server = router_and_server_addresses(cluster)
+        logins = {"direct": tls_login(cluster, server), "proxy": tls_login(cluster, router, endpoint)}
         if port is not None:
-            logins["pgbouncer"] = Login("127.0.0.1", port, USER, PASSWORD, {"PGSSLMODE": "require"})
-        pgbench(logins["direct"], "-i", "-s", "10", "-q")
+            logins["pgbouncer"] = PgbenchLogin("127.0.0.1", port, USER, PASSWORD, {"PGSSLMODE": "require"})
+        run_pgbench(logins["direct"], "-i", "-s", "10", "-q")
         for _ in range(SLICES):
-            for way, where in logins.items():
-                said = pgbench(where, "-S", "-c", str(CLIENTS), "-j", "2", "-t", str(TRANSACTIONS))
-                found.setdefault(way, []).append(rate(said))
-    by_way = {way: median(rates) for way, rates in found.items()}
-    proxy = by_way["proxy"]
-    what = f"pgbench -S, {CLIENTS} clients over {SHARED} connections of an RDS Proxy"
-    rows = [Row(what, proxy, "tps", by_way["direct"], "each with its own")]
-    if pooled := by_way.get("pgbouncer"):
-        kept = proxy >= 0.5 * pooled
-        rows.append(Row("the same", proxy, "tps", pooled, "PgBouncer", "at least 0.50", kept))
+            for route, target in logins.items():
+                output = run_pgbench(
+                    target, "-S", "-c", str(CLIENTS), "-j", "2", "-t", str(TRANSACTIONS_PER_CLIENT)
+                )
+                samples.setdefault(route, []).append(parse_tps(output))
+    medians = {route: median(rates) for route, rates in samples.items()}
+    proxy = medians["proxy"]
+    label = f"pgbench -S, {CLIENTS} clients over {POOL_SIZE} connections of an RDS Proxy"
+    rows = [ResultRow(label, proxy, "tps", medians["direct"], "each with its own")]
+    if pooled := medians.get("pgbouncer"):
+        target_met = proxy >= 0.5 * pooled
+        rows.append(ResultRow("the same", proxy, "tps", pooled, "PgBouncer", "at least 0.50", target_met))
     return rows
 
 
-def failovers(bench: Bench) -> list[Row]:
+def measure_failovers(bench: BenchRegion) -> list[ResultRow]:
     """Measure planned failovers, with many idle clients and one that writes."""
-    gaps: dict[str, list[float]] = {}
-    with bench.for_now(2, "db.t4g.medium") as cluster, _proxy(cluster) as endpoint, ExitStack() as stack:
+    downtimes: dict[str, list[float]] = {}
+    with (
+        bench.temporary_cluster(2, "db.t4g.medium") as cluster,
+        _temporary_proxy(cluster) as endpoint,
+        ExitStack() as stack,
+    ):
         idle = [stack.enter_context(cluster.connect(endpoint)) for _ in range(CLIENTS)]
         for _ in range(SLICES):
             for host in (endpoint, cluster.endpoint):
-                gaps.setdefault(host, []).append(failover_gap(cluster, "planned", host))
-                cluster.wait()
-        lost = sum(not _writes(each) for each in idle)
-    through, direct = (median(each) for each in gaps.values())
-    what = f"idle clients of an RDS Proxy whom six failovers disconnected, of {CLIENTS}"
+                downtimes.setdefault(host, []).append(failover_downtime(cluster, "planned", host))
+                cluster.wait_until_healthy()
+        lost = sum(not _can_write(item) for item in idle)
+    proxied, direct = (median(item) for item in downtimes.values())
+    label = f"idle clients of an RDS Proxy whom six failovers disconnected, of {CLIENTS}"
     return [
-        Row("write gap of a proxy's client, planned failover", through, "s", direct, "without a proxy"),
-        Row(what, lost, "", None, "", "none", not lost),
+        ResultRow("write gap of a proxy's client, planned failover", proxied, "s", direct, "without a proxy"),
+        ResultRow(label, lost, "", None, "", "none", not lost),
     ]
 
 
-def _writes(connection: psycopg.Connection[Any]) -> bool:
-    """Whether a connection still works, and leads to the writer."""
+def _can_write(connection: psycopg.Connection[Any]) -> bool:
+    """Return whether a connection is still open and reaches the writer."""
     try:
         connection.execute("INSERT INTO beats VALUES (1)")
     except psycopg.Error:
@@ -89,36 +103,39 @@ def _writes(connection: psycopg.Connection[Any]) -> bool:
 
 
 @contextmanager
-def _proxy(cluster: ProgramCluster) -> Iterator[str]:
-    """Create a proxy for a cluster; yields its endpoint."""
-    secrets = aws(cluster.home, "secretsmanager")
-    text = json.dumps({"username": USER, "password": PASSWORD})
-    secret = secrets.create_secret(Name=NAME, SecretString=text)["ARN"]
+def _temporary_proxy(cluster: ProgramCluster) -> Iterator[str]:
+    """Create a proxy for a cluster, and yield its endpoint."""
+    secrets = aws_client(cluster.home, "secretsmanager")
+    credentials = json.dumps({"username": USER, "password": PASSWORD})
+    secret = secrets.create_secret(Name=PROXY_NAME, SecretString=credentials)["ARN"]
     rds = cluster.rds
-    made = rds.create_db_proxy(
-        DBProxyName=NAME,
+    proxy = rds.create_db_proxy(
+        DBProxyName=PROXY_NAME,
         EngineFamily="POSTGRESQL",
         Auth=[{"SecretArn": secret, "IAMAuth": "DISABLED"}],
         RoleArn="arn:aws:iam::123456789012:role/proxy",
         VpcSubnetIds=["subnet-0a0000000000000a0"],
     )["DBProxy"]
     try:
-        rds.register_db_proxy_targets(DBProxyName=NAME, DBClusterIdentifiers=[cluster.name])
+        rds.register_db_proxy_targets(DBProxyName=PROXY_NAME, DBClusterIdentifiers=[cluster.name])
         rds.modify_db_proxy_target_group(
-            DBProxyName=NAME,
+            DBProxyName=PROXY_NAME,
             TargetGroupName="default",
-            ConnectionPoolConfig={"MaxConnectionsPercent": PERCENT, "MaxIdleConnectionsPercent": PERCENT},
+            ConnectionPoolConfig={
+                "MaxConnectionsPercent": POOL_PERCENT,
+                "MaxIdleConnectionsPercent": POOL_PERCENT,
+            },
         )
-        until_answer(lambda: cluster.connect(made["Endpoint"]))
-        yield str(made["Endpoint"])
+        wait_until_connectable(lambda: cluster.connect(proxy["Endpoint"]))
+        yield str(proxy["Endpoint"])
     finally:
-        rds.delete_db_proxy(DBProxyName=NAME)
+        rds.delete_db_proxy(DBProxyName=PROXY_NAME)
         secrets.delete_secret(SecretId=secret, ForceDeleteWithoutRecovery=True)
 
 
 @contextmanager
-def _pgbouncer(server: int, certificates: Path) -> Iterator[int | None]:
-    """Run PgBouncer with SHARED connections to a server's port; yields its own port, or None if it isn't installed."""
+def _run_pgbouncer(server_port: int, certificates: Path) -> Iterator[int | None]:
+    """Run PgBouncer with POOL_SIZE connections to a server. Yield its port, or None if it isn't installed."""
     program = shutil.which("pgbouncer")
     if program is None:
         yield None
@@ -128,7 +145,7 @@ def _pgbouncer(server: int, certificates: Path) -> Iterator[int | None]:
         folder = Path(name)
         folder.chmod(0o755)
         for file in ("server.crt", "server.key"):
-            # It reads them after it has changed its user.
+            # PgBouncer reads them after it has dropped privileges.
             shutil.copy(certificates / file, folder)
             (folder / file).chmod(0o644)
         (folder / "users").write_text(f'"{USER}" "{PASSWORD}"\n')
@@ -139,24 +156,26 @@ def _pgbouncer(server: int, certificates: Path) -> Iterator[int | None]:
             "auth_type": "scram-sha-256",
             "auth_file": folder / "users",
             "pool_mode": "transaction",
-            "default_pool_size": SHARED,
+            "default_pool_size": POOL_SIZE,
             "max_client_conn": 2 * CLIENTS,
-            # As with the proxy, both ways are encrypted.
+            # Encrypt both sides, as the proxy does.
             "client_tls_sslmode": "require",
             "client_tls_cert_file": folder / "server.crt",
             "client_tls_key_file": folder / "server.key",
             "server_tls_sslmode": "require",
-            # It refuses to run as root.
+            # PgBouncer refuses to run as root.
             **({"user": "nobody"} if os.geteuid() == 0 else {}),
         }
         text = "\n".join(f"{name} = {value}" for name, value in settings.items())
-        (folder / "ini").write_text(f"[databases]\n* = host=127.0.0.1 port={server}\n[pgbouncer]\n{text}\n")
+        (folder / "ini").write_text(
+            f"[databases]\n* = host=127.0.0.1 port={server_port}\n[pgbouncer]\n{text}\n"
+        )
         with (folder / "log").open("wb") as log:
             process = subprocess.Popen([program, str(folder / "ini")], stdout=log, stderr=log)
         try:
-            words = f"host=127.0.0.1 port={port} user={USER} password={PASSWORD} dbname=postgres"
-            until_answer(lambda: psycopg.connect(words))
+            conninfo = f"host=127.0.0.1 port={port} user={USER} password={PASSWORD} dbname=postgres"
+            wait_until_connectable(lambda: psycopg.connect(conninfo))
             yield port
         finally:
             process.terminate()
-            process.wait(DEADLINE_SECONDS)
+            process.wait(TIMEOUT_SECONDS)

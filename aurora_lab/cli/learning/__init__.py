@@ -1,1 +1,1 @@
-"""Commands for learners: lessons, progress, a night on call."""
+"""Commands for learners: lessons, progress, review and on-call shifts."""

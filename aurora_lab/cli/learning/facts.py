@@ -1,4 +1,4 @@
-"""`load_facts`: shows the sources of what lessons say."""
+"""`aurora-lab facts`: looks up the facts that lessons cite, with their sources."""
 
 from __future__ import annotations
 
@@ -7,12 +7,12 @@ from datetime import datetime
 
 import click
 
-from aurora_lab.cli.failure import CommandError
-from aurora_lab.cli.typed import say
+from aurora_lab.cli.errors import CommandError
+from aurora_lab.cli.invocation import print_message
 from aurora_lab.course.facts import Fact, FactTable, UnknownFactError, load_facts
 
-SHOWN = 20
-WIDTH = 100
+MAX_RESULTS = 20
+SUMMARY_WIDTH = 100
 
 
 @click.command("facts")
@@ -21,50 +21,54 @@ WIDTH = 100
     "--older-than",
     type=click.DateTime(["%Y-%m-%d", "%Y-%m"]),
     metavar="DATE",
-    help="List what was last looked up before this day, as 2026-06-01, oldest first.",
+    help="List facts last verified before this date, such as 2026-06-01, oldest first.",
 )
 def facts_command(words: tuple[str, ...], older_than: datetime | None) -> None:
-    """Show the fact that a lesson cites as [3.11] (`facts 3.11`), or find facts by WORDS.
+    """Show the fact that a lesson cites as [3.11] (`facts 3.11`), or search the facts for WORDS.
 
-    Without words it lists the sections.
+    Without WORDS, list the sections.
     """
     table = load_facts()
     if older_than is not None:
-        _old(table, " ".join(words), f"{older_than:%Y-%m-%d}")
+        _print_outdated(table, " ".join(words), f"{older_than:%Y-%m-%d}")
     elif not words:
-        _sections(table)
+        _print_sections(table)
     elif len(words) == 1 and words[0].strip("[]").replace(".", "").isdigit():
         try:
             click.echo(repr(table.get(words[0]).to_card(table.abbreviations)))
         except UnknownFactError as error:
             raise CommandError(str(error)) from error
     else:
-        _found(table, " ".join(words))
+        _print_search_results(table, " ".join(words))
 
 
-def _old(table: FactTable, words: str, day: str) -> None:
-    wanted = {fact.number for fact in table.search(words)}
-    found = [fact for fact in table.checked_before(day) if fact.number in wanted]
-    for fact in found:
-        click.echo(f"{fact.last_checked or 'no date':10} {_short(fact)}")
-    say(f"{len(found)} of {len(wanted)} were last looked up before {day}.")
+def _print_outdated(table: FactTable, query: str, day: str) -> None:
+    matching = {fact.number for fact in table.search(query)}
+    outdated = [fact for fact in table.checked_before(day) if fact.number in matching]
+    for fact in outdated:
+        click.echo(f"{fact.last_checked or 'no date':10} {_format_summary(fact)}")
+    print_message(f"{len(outdated)} of {len(matching)} were last looked up before {day}.")
 
 
-def _short(fact: Fact) -> str:
-    return f"{fact.number:>6}  {textwrap.shorten(fact.text.replace('**', ''), WIDTH, placeholder=' …')}"
+def _format_summary(fact: Fact) -> str:
+    return (
+        f"{fact.number:>6}  {textwrap.shorten(fact.text.replace('**', ''), SUMMARY_WIDTH, placeholder=' …')}"
+    )
 
 
-def _sections(table: FactTable) -> None:
+def _print_sections(table: FactTable) -> None:
     for section, rows in table.by_section().items():
         click.echo(f"{rows[0].number:>5} to {rows[-1].number:<6} {section}")
-    say("One of them: `aurora-lab facts 3.11`. Some of them: `aurora-lab facts reader endpoint`.")
+    print_message(
+        "Show a fact with `aurora-lab facts 3.11`, or search with `aurora-lab facts reader endpoint`."
+    )
 
 
-def _found(table: FactTable, words: str) -> None:
-    found = table.search(words)
-    if not found:
-        raise CommandError(f"No fact has all of these words: {words}. Try fewer.")
-    for fact in found[:SHOWN]:
-        click.echo(_short(fact))
-    if len(found) > SHOWN:
-        click.echo(f"{len(found) - SHOWN} more. Say more words to see them.")
+def _print_search_results(table: FactTable, query: str) -> None:
+    matches = table.search(query)
+    if not matches:
+        raise CommandError(f"No fact has all of these words: {query}. Try fewer.")
+    for fact in matches[:MAX_RESULTS]:
+        click.echo(_format_summary(fact))
+    if len(matches) > MAX_RESULTS:
+        click.echo(f"{len(matches) - MAX_RESULTS} more. Add more words to narrow the search.")

@@ -1,4 +1,4 @@
-"""An extension of JupyterLab's page: the Points button, and a home page that stays up to date."""
+"""Installs the JupyterLab front-end extension that adds the Points button and refreshes the home page."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import shutil
 from pathlib import Path
 
 SCRIPT = Path(__file__).with_suffix(".js")
-PACKAGE = {
+PACKAGE_JSON = {
     "name": "aurora-lab",
     "version": "1.0.0",
     "jupyterlab": {
@@ -17,9 +17,9 @@ PACKAGE = {
 }
 
 
-def install(data: Path) -> None:
-    """Put the extension into a folder of Jupyter's data. Raises OSError."""
-    folder = data / "labextensions" / "aurora-lab"
+def install_extension(data_dir: Path) -> None:
+    """Copy the extension into a Jupyter data directory. Raise OSError on failure."""
+    folder = data_dir / "labextensions" / "aurora-lab"
     (folder / "static").mkdir(parents=True, exist_ok=True)
     shutil.copyfile(SCRIPT, folder / "static" / SCRIPT.name)
-    (folder / "package.json").write_text(json.dumps(PACKAGE), encoding="utf-8")
+    (folder / "package.json").write_text(json.dumps(PACKAGE_JSON), encoding="utf-8")

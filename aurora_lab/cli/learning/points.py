@@ -1,4 +1,4 @@
-"""`points`: what a grader would say of a learner's notebook, and why that may not be what the notebook says."""
+"""`aurora-lab points`: previews a notebook's grade, and explains why it may differ from the checks."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from pathlib import Path
 import click
 
 from aurora_lab.cli import context
-from aurora_lab.cli.failure import CommandError
-from aurora_lab.cli.harmless import harmless
-from aurora_lab.cli.learning.watching import show
-from aurora_lab.cli.learning.workspace import chosen_workspace, find_lesson, list_lessons
+from aurora_lab.cli.errors import CommandError
+from aurora_lab.cli.learning.watch import print_card
+from aurora_lab.cli.learning.workspace import find_lesson, list_lessons, resolve_workspace
 from aurora_lab.cli.options import home_option, workspace_option
+from aurora_lab.cli.sanitize import escape_controls
 from aurora_lab.course import notebooks
 from aurora_lab.course.answers import changed_given_cells, merge_answers, read_stored_output
 from aurora_lab.course.cards import Card, Status
@@ -32,16 +32,16 @@ from aurora_lab.course.plaintext import text_to_notebook
 from aurora_lab.course.progress import ProgressLog
 from aurora_lab.emulator.client.cleanup import clean_up_orphans
 from aurora_lab.emulator.runtime import ownership
-from aurora_lab.grader.confinement import SandboxError
-from aurora_lab.grader.grade import Options, Result
+from aurora_lab.grader.batch import grade_notebooks
+from aurora_lab.grader.grade import GradeOptions, Result
 from aurora_lab.grader.items import BY_CHECKPOINT
-from aurora_lab.grader.lessons import breakdown, extras_of, name_mismatch
-from aurora_lab.grader.many import grade_class
-from aurora_lab.grader.report import title_of
+from aurora_lab.grader.lesson_info import describe_name_mismatch, extra_exercise_ids, format_points_breakdown
+from aurora_lab.grader.report import exercise_title
+from aurora_lab.grader.sandbox.base import SandboxError
 
-OPTIONS = Options(sandbox="limits", solutions=False)
-"""It's the learner's own code, so nothing has to be kept from it, and no container has to be fetched."""
-ONLY_AT_HOME = (
+GRADING_OPTIONS = GradeOptions(sandbox="limits", use_solutions=False)
+"""Learners run their own code here, so it needs no isolation and no container image."""
+PASSED_ONLY_LOCALLY = (
     "It passed in your own region. But a grader starts with nothing, and goes from top to bottom. Did it take "
     "something that isn't in this answer: an earlier try, a terminal, a file, a cell further down, or a number "
     "that you measured and typed in?"
@@ -50,21 +50,21 @@ NOT_IN_THE_NOTEBOOK = (
     "It passed in your own region, but only the notebook is graded. Did you solve it in a terminal? Paste the "
     "commands into the answer cell, below a first line `%%bash`. Otherwise, is the notebook saved?"
 )
-CHANGED = (
+CELL_CHANGED = (
     "You've changed the lesson's cell that begins with `{}`. A grader runs it as it was, so put your changes "
     "into a cell of your own."
 )
 TRY_AGAIN = (
     "That says nothing about your answer. Try again; if it fails again, show your teacher this message."
 )
-AFTER_A_MISTAKE = (
+FOLLOW_ON_FAILURE = (
     "An exercise may have failed only because an earlier one did. A grader who has the solutions tries it again "
     "from the solved lesson, so you may get more."
 )
 
 
 class PartlyGradedError(Exception):
-    """The grader has failed on some exercises. The cards say on which, and what the others earn."""
+    """The grader failed on some exercises. `cards` names them, and has the points of the others."""
 
     def __init__(self, cards: list[Card]) -> None:
         super().__init__()
@@ -79,151 +79,168 @@ class PartlyGradedError(Exception):
 def points_command(*, notebook: str | None, html: bool, workspace: Path | None) -> None:
     """Would this get the points? Run your saved notebook in a new region, as a grader would.
 
-    NOTEBOOK is a file or a lesson's number; by default, the lesson that you saved last. Your own region and your
-    progress stay as they are.
+    NOTEBOOK is a file or a lesson number (default: the lesson that you saved last). Your own region and your progress
+    are not changed.
     """
     places = find_places()
-    path = _find(notebook, chosen_workspace(workspace), places)
+    path = _find_notebook(notebook, resolve_workspace(workspace), places)
     try:
-        cards = cards_for(path, places, ProgressLog(context.home()).solved_exercises())
+        cards = grade_to_cards(path, places, ProgressLog(context.get_home()).solved_exercises())
     except (NotebookError, SandboxError) as error:
         raise CommandError(str(error)) from error
     except PartlyGradedError as error:
-        _print(error.cards, html=html)
+        _print_cards(error.cards, html=html)
         raise CommandError(f"{path.name} was not graded: the grader has failed, not your answer.") from error
-    _print(cards, html=html)
+    _print_cards(cards, html=html)
 
 
-def _print(cards: Sequence[Card], *, html: bool) -> None:
-    if html:  # a page is read from its top, so the sum comes first
+def _print_cards(cards: Sequence[Card], *, html: bool) -> None:
+    if html:  # a page is read from the top, so put the total first
         click.echo("\n".join(card.mime_bundle()["text/html"] for card in (cards[-1], *cards[:-1])))
     else:
         for card in cards:
-            show(card)
+            print_card(card)
 
 
-def _find(wanted: str | None, folder: Path, places: CoursePaths) -> Path:
-    """The file that was named, or the learner's notebook of a lesson. Raises CommandError."""
-    if wanted is not None:
-        if found := next((path for path in (Path(wanted), folder / wanted) if path.is_file()), None):
-            return found
-        if Path(wanted).suffix in (".ipynb", ".py") or Path(wanted).is_dir():
-            raise CommandError(f"There is no notebook {wanted}. Name its file, or a lesson's number.")
-    lessons = list_lessons(places.lessons) if wanted is None else [find_lesson(places.lessons, wanted)]
-    # `watch --text` keeps the answers in a text beside the notebook.
+def _find_notebook(name: str | None, folder: Path, places: CoursePaths) -> Path:
+    """Return the named file, or the learner's latest notebook of a lesson. Raise CommandError if there is none."""
+    if name is not None:
+        if named_file := next((path for path in (Path(name), folder / name) if path.is_file()), None):
+            return named_file
+        if Path(name).suffix in (".ipynb", ".py") or Path(name).is_dir():
+            raise CommandError(f"There is no notebook {name}. Name its file, or a lesson's number.")
+    lessons = list_lessons(places.lessons) if name is None else [find_lesson(places.lessons, name)]
+    # `watch --text` keeps the answers in a .py file next to the notebook.
     files = [(folder / lesson.name).with_suffix(suffix) for lesson in lessons for suffix in (".ipynb", ".py")]
-    if not (there := [path for path in files if path.is_file()]):
+    if not (existing := [path for path in files if path.is_file()]):
         raise CommandError(
-            f"There is no notebook of {'a' if wanted is None else 'this'} lesson in {folder}. "
+            f"There is no notebook of {'a' if name is None else 'this'} lesson in {folder}. "
             "Name its file, or your folder with --workspace."
         )
-    return max(there, key=lambda path: path.stat().st_mtime_ns)
+    return max(existing, key=lambda path: path.stat().st_mtime_ns)
 
 
-def cards_for(path: Path, places: CoursePaths, solved: Collection[str]) -> list[Card]:
-    """A card for each exercise, and one for the sum. `solved` is the learner's own progress.
+def grade_to_cards(path: Path, places: CoursePaths, solved: Collection[str]) -> list[Card]:
+    """Grade a notebook, and return a card for each exercise and one for the total.
 
-    Raises CommandError, CourseError, NotebookError, PartlyGradedError, SandboxError.
+    `solved` lists the exercises that passed in the learner's region. Raise CommandError, CourseError, NotebookError,
+    PartlyGradedError or SandboxError.
     """
-    notebook = _read(path)
+    notebook = _read_notebook(path)
     if read_shift_seed(notebook) is not None:
-        results = _grade(path, notebook, "night.ipynb", OPTIONS)
-        return _with_sum(
-            [_card(each, green=False, changed=()) for each in results], _sum(path, results), results
+        results = _grade_copy(path, notebook, "night.ipynb", GRADING_OPTIONS)
+        return _append_total(
+            [_result_card(result, passed_locally=False, changed=()) for result in results],
+            _total_card(path, results),
+            results,
         )
     if not (number := detect_lesson(notebook, path.name)):
         raise CommandError(f"{path.name} is not the notebook of a lesson. Name one that is, or its number.")
-    handed_out, copy = _handed_out(notebook, number, places)
+    original, copy_name = _original_notebook(notebook, number, places)
     exercises = load_lesson(places.checks_path(number)).exercises
-    answered = _answered(notebook, handed_out)
+    answered = _answered_exercises(notebook, original)
     graded: dict[str, Result] = {}
     if answered:
-        options = replace(OPTIONS, lesson=number, until=answered[-1])
-        graded = {each.exercise: each for each in _grade(path, notebook, copy, options)}
-    green, changed = {*solved, *_shown_as_passed(notebook)}, changed_given_cells(notebook, handed_out)
-    cards, above = [], []
+        options = replace(GRADING_OPTIONS, lesson=number, until=answered[-1])
+        graded = {result.exercise: result for result in _grade_copy(path, notebook, copy_name, options)}
+    passed_locally, changed = (
+        {*solved, *_passed_in_outputs(notebook)},
+        changed_given_cells(notebook, original),
+    )
+    cards, changed_above = [], []
     for name, exercise in exercises.items():
-        above += [source for source, follows in changed.items() if follows == name]
+        changed_above += [source for source, next_exercise in changed.items() if next_exercise == name]
         if name in graded and (name in answered or graded[name].passed or graded[name].error):
-            cards.append(_card(graded[name], green=name in green, changed=above))
+            cards.append(
+                _result_card(graded[name], passed_locally=name in passed_locally, changed=changed_above)
+            )
         else:
-            cards.append(_unanswered(exercise, green=name in green, changed=above))
-    worth = {name: exercise.points for name, exercise in exercises.items()}
+            cards.append(
+                _unanswered_card(exercise, passed_locally=name in passed_locally, changed=changed_above)
+            )
+    max_points = {name: exercise.points for name, exercise in exercises.items()}
     results = list(graded.values())
-    return _with_sum(cards, _sum(path, results, number, worth, answered), results)
+    return _append_total(cards, _total_card(path, results, number, max_points, answered), results)
 
 
-def _with_sum(cards: list[Card], total: Card, results: Sequence[Result]) -> list[Card]:
-    """Raises PartlyGradedError if there is no sum."""
-    if failed := [each.exercise for each in results if each.error]:
+def _append_total(cards: list[Card], total: Card, results: Sequence[Result]) -> list[Card]:
+    """Return `cards` followed by `total`. Raise PartlyGradedError if the grader failed on an exercise."""
+    if failed := [result.exercise for result in results if result.error]:
         title = f"Not graded: the grader has failed on {', '.join(failed)}."
         raise PartlyGradedError([*cards, Card(Status.INFO, title, (("", TRY_AGAIN),))])
     return [*cards, total]
 
 
-def _read(path: Path) -> Notebook:
-    """Raises NotebookError."""
+def _read_notebook(path: Path) -> Notebook:
+    """Read an .ipynb or .py notebook. Raise NotebookError if it is invalid."""
     if path.suffix == ".py":
         return text_to_notebook(path.read_text(encoding="utf-8-sig", errors="replace"))
     return notebooks.read(path)
 
 
-def _handed_out(notebook: Notebook, number: str, places: CoursePaths) -> tuple[Notebook, str]:
-    """The lesson as this learner got it, and the name that tells a grader so. Raises CourseError, NotebookError."""
+def _original_notebook(notebook: Notebook, number: str, places: CoursePaths) -> tuple[Notebook, str]:
+    """Return the lesson as this learner received it, and the file name that identifies that variant.
+
+    Raise CourseError or NotebookError if it can't be read.
+    """
     lesson = notebooks.read(places.notebook_path(number))
     name = submission_file_name(number, str(notebook.metadata.get(VARIANT_METADATA_KEY)))
     key = parse_submission_key(Path(name))
-    # A course with words of the learner's own has them in its lessons already.
+    # The lessons of a personalized course already contain the learner's names.
     if (
         key is None
         or key != notebook.metadata.get(VARIANT_METADATA_KEY)
         or lesson.metadata.get(VARIANT_METADATA_KEY)
     ):
         return lesson, submission_file_name(number, "")
-    change = build_word_substitution(places.checks, number, key)
+    personalize = build_word_substitution(places.checks, number, key)
     for cell in lesson.cells:
-        cell.source = change(cell.source)
+        cell.source = personalize(cell.source)
     return lesson, name
 
 
-def _answered(notebook: Notebook, handed_out: Notebook) -> list[str]:
-    """The exercises for which the learner has written something, in the lesson's order."""
+def _answered_exercises(notebook: Notebook, original: Notebook) -> list[str]:
+    """Return the exercises that the learner has answered, in lesson order."""
     return [
-        theirs.exercise
-        for theirs, bare in zip(
-            merge_answers(notebook, handed_out), merge_answers(handed_out, handed_out), strict=True
+        submitted.exercise
+        for submitted, blank in zip(
+            merge_answers(notebook, original), merge_answers(original, original), strict=True
         )
-        if theirs.is_answered(bare.answer)
+        if submitted.is_answered(blank.answer)
     ]
 
 
-def _shown_as_passed(notebook: Notebook) -> Iterator[str]:
+def _passed_in_outputs(notebook: Notebook) -> Iterator[str]:
     for cell in notebook.cells:
         mark = notebooks.cell_mark(cell)
         if mark.get("role") == "check" and read_stored_output(cell).startswith(Status.PASS.value[0]):
             yield mark.get("exercise", "")
 
 
-def _grade(path: Path, notebook: Notebook, name: str, options: Options) -> list[Result]:
-    """The grader's results for a copy with this name: the learner may go on working. Raises CommandError."""
-    click.echo(f"Running {harmless(str(path))} in a new region. That can take a few minutes.", err=True)
+def _grade_copy(path: Path, notebook: Notebook, name: str, options: GradeOptions) -> list[Result]:
+    """Grade a copy called `name`, so that the learner can keep working. Raise CommandError on failure."""
+    click.echo(
+        f"Running {escape_controls(str(path))} in a new region. That can take a few minutes.", err=True
+    )
     clean_up_orphans()
     with tempfile.TemporaryDirectory(
         prefix=ownership.temp_prefix("class"), ignore_cleanup_errors=True
     ) as folder:
         copy = Path(folder) / name
         copy.write_text(notebooks.dumps(notebook), encoding="utf-8")
-        late = "Something ran out of time. Trying again with more, as a grader would."
-        (graded,) = grade_class([copy], options, 1, late=lambda _notebooks: click.echo(late, err=True))
+        retry_message = "Something ran out of time. Trying again with more, as a grader would."
+        (graded,) = grade_notebooks(
+            [copy], options, 1, on_retry=lambda _notebooks: click.echo(retry_message, err=True)
+        )
     if graded.trouble and not graded.partial:
         raise CommandError(graded.trouble.replace(name, path.name))
     return list(graded.results or graded.partial)
 
 
-def _card(result: Result, *, green: bool, changed: Collection[str]) -> Card:
+def _result_card(result: Result, *, passed_locally: bool, changed: Collection[str]) -> Card:
     if result.error:
-        return Card(Status.INFO, f"{title_of(result)}: not graded", (("Why", result.error),))
-    title = f"{title_of(result)}: {_points(result.points, result.of)}"
+        return Card(Status.INFO, f"{exercise_title(result)}: not graded", (("Why", result.error),))
+    title = f"{exercise_title(result)}: {_format_points(result.points, result.of)}"
     if not result.answered:
         return Card(Status.PENDING, title, (("", result.seen),))
     if result.passed:
@@ -233,44 +250,46 @@ def _card(result: Result, *, green: bool, changed: Collection[str]) -> Card:
         ("Error", f"In {failure}" if failure.startswith("the ") else failure)
         for failure in dict.fromkeys(result.cells)
     ]
-    if green and result.name != BY_CHECKPOINT:
-        rows += [("But", ONLY_AT_HOME), *_changes(changed)]
+    if passed_locally and result.name != BY_CHECKPOINT:
+        rows += [("But", PASSED_ONLY_LOCALLY), *_changed_cell_rows(changed)]
     return Card(Status.FAIL, title, tuple(row for row in rows if row[1]))
 
 
-def _unanswered(exercise: Exercise, *, green: bool, changed: Collection[str]) -> Card:
-    extra = " (extra)" if exercise.id in extras_of(exercise.lesson) else ""
+def _unanswered_card(exercise: Exercise, *, passed_locally: bool, changed: Collection[str]) -> Card:
+    extra = " (extra)" if exercise.id in extra_exercise_ids(exercise.lesson) else ""
     title = f"{exercise.id} {exercise.title}{extra}: no answer in the notebook"
-    if not green:
+    if not passed_locally:
         return Card(Status.PENDING, title)
-    return Card(Status.FAIL, title, (("But", NOT_IN_THE_NOTEBOOK), *_changes(changed)))
+    return Card(Status.FAIL, title, (("But", NOT_IN_THE_NOTEBOOK), *_changed_cell_rows(changed)))
 
 
-def _changes(changed: Collection[str]) -> list[tuple[str, str]]:
-    firsts = (
+def _changed_cell_rows(changed: Collection[str]) -> list[tuple[str, str]]:
+    first_lines = (
         next(line for line in source.splitlines() if line.strip() and line != "%%bash") for source in changed
     )
-    return [("Changed", CHANGED.format(line)) for line in firsts]
+    return [("Changed", CELL_CHANGED.format(line)) for line in first_lines]
 
 
-def _sum(
+def _total_card(
     path: Path,
     results: list[Result],
     lesson: str = "",
-    worth: Mapping[str, int] | None = None,
+    max_points: Mapping[str, int] | None = None,
     answered: Collection[str] = (),
 ) -> Card:
-    earned = {each.exercise: each.points for each in results}
-    worth = worth or {each.exercise: each.of for each in results}
-    failed = [each.exercise for each in results if not each.passed]
-    rows = [("", AFTER_A_MISTAKE)] if any(name in answered for name in failed[1:]) else []
-    if mismatch := name_mismatch(path.name, lesson):
+    earned = {result.exercise: result.points for result in results}
+    max_points = max_points or {result.exercise: result.of for result in results}
+    failed = [result.exercise for result in results if not result.passed]
+    rows = [("", FOLLOW_ON_FAILURE)] if any(name in answered for name in failed[1:]) else []
+    if mismatch := describe_name_mismatch(path.name, lesson):
         rows.append(("", f"Is this the right file? {mismatch}"))
-    total = _points(sum(earned.values()), sum(worth.values()))
-    title = f"{harmless(path.name)} would get {total}{breakdown(lesson, earned, worth)}."
-    is_done = all(earned.get(name, 0) == worth[name] for name in worth.keys() - extras_of(lesson))
+    total = _format_points(sum(earned.values()), sum(max_points.values()))
+    title = f"{escape_controls(path.name)} would get {total}{format_points_breakdown(lesson, earned, max_points)}."
+    is_done = all(
+        earned.get(name, 0) == max_points[name] for name in max_points.keys() - extra_exercise_ids(lesson)
+    )
     return Card(Status.PASS if is_done and not mismatch else Status.INFO, title, tuple(rows))
 
 
-def _points(earned: int, of: int) -> str:
-    return f"{earned} of {of} point{'' if of == 1 else 's'}"
+def _format_points(earned: int, maximum: int) -> str:
+    return f"{earned} of {maximum} point{'' if maximum == 1 else 's'}"

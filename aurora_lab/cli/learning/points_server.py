@@ -1,4 +1,4 @@
-"""An extension of Jupyter's server, which runs `aurora-lab points` for the button in page_plugins.js."""
+"""A Jupyter Server extension that runs `aurora-lab points` for the button in page_plugins.js."""
 
 from __future__ import annotations
 
@@ -17,39 +17,42 @@ from jupyter_server.base.handlers import APIHandler
 from jupyter_server.utils import url_path_join
 from tornado import web
 
-LOOK_SECONDS = 0.1
-ALIVE_SECONDS = 10.0
-"""How often a blank is sent meanwhile: proxies hang up on an answer that stays silent for a minute."""
+POLL_SECONDS = 0.1
+KEEPALIVE_SECONDS = 10.0
+"""How often to send a space while grading. Proxies close a response that is silent for a minute."""
 
 
 class PointsHandler(APIHandler):
-    """Answers `{"path": …}` with `{"cards": HTML}` or `{"message": why not}`, to whoever may run code here."""
+    """Grades `{"path": …}`, and responds with `{"cards": HTML}` or `{"message": error}`.
+
+    The client needs permission to execute code.
+    """
 
     auth_resource = "kernels"
-    _alone: ClassVar[asyncio.Lock] = asyncio.Lock()
-    """Each grading takes a region's memory, and a class may share the machine."""
-    _command: subprocess.Popen[bytes] | None = None
-    _is_left = False
+    _grading_lock: ClassVar[asyncio.Lock] = asyncio.Lock()
+    """Grade one notebook at a time. Each needs a region's memory, and a class may share the machine."""
+    _process: subprocess.Popen[bytes] | None = None
+    _client_disconnected = False
 
     @web.authenticated
     @authorized("execute")  # type: ignore[untyped-decorator]
     async def post(self) -> None:
-        notebook = self._notebook()
-        answer = asyncio.ensure_future(self._answer(notebook))
+        notebook = self._requested_notebook()
+        task = asyncio.ensure_future(self._grade(notebook))
         self.set_header("Content-Type", "application/json")
-        while not (await asyncio.wait([answer], timeout=ALIVE_SECONDS))[0]:
+        while not (await asyncio.wait([task], timeout=KEEPALIVE_SECONDS))[0]:
             self.write(" ")
             self.flush()
-        self.finish(json.dumps(answer.result()))
+        self.finish(json.dumps(task.result()))
 
     def on_connection_close(self) -> None:
-        """Nobody waits for the answer any more."""
-        self._is_left = True
-        if self._command is not None:
-            self._command.terminate()
+        """Stop grading when the client disconnects."""
+        self._client_disconnected = True
+        if self._process is not None:
+            self._process.terminate()
 
-    def _notebook(self) -> Path:
-        """Raises HTTPError unless the request names a file in the learner's folder."""
+    def _requested_notebook(self) -> Path:
+        """Return the notebook's path. Raise HTTPError unless it is a file in the workspace."""
         body: Any = self.get_json_body()
         name = body.get("path") if isinstance(body, dict) else None
         if not isinstance(name, str):
@@ -60,19 +63,19 @@ class PointsHandler(APIHandler):
             raise web.HTTPError(404, "There is no such notebook in your folder.")
         return path
 
-    async def _answer(self, notebook: Path) -> dict[str, str]:
-        async with self._alone:
-            if self._is_left:
+    async def _grade(self, notebook: Path) -> dict[str, str]:
+        async with self._grading_lock:
+            if self._client_disconnected:
                 return {}
-            with tempfile.TemporaryFile() as cards, tempfile.TemporaryFile() as said:
-                code = await self._run(notebook, cards, said)
-                if code == 0 or (code == 1 and _text(cards)):  # the cards say what wasn't graded
-                    return {"cards": _text(cards)}
-                return {"message": _text(said).rpartition("aurora-lab: ")[2]}
+            with tempfile.TemporaryFile() as stdout, tempfile.TemporaryFile() as stderr:
+                code = await self._run_points(notebook, stdout, stderr)
+                if code == 0 or (code == 1 and _read_text(stdout)):  # the cards list what wasn't graded
+                    return {"cards": _read_text(stdout)}
+                return {"message": _read_text(stderr).rpartition("aurora-lab: ")[2]}
 
-    async def _run(self, notebook: Path, cards: IO[bytes], said: IO[bytes]) -> int:
-        """The command's exit code. It's ended with JupyterLab, and then removes what it has made."""
-        words = [
+    async def _run_points(self, notebook: Path, stdout: IO[bytes], stderr: IO[bytes]) -> int:
+        """Run `aurora-lab points` and return its exit code. If JupyterLab exits, it is terminated and cleans up."""
+        args = [
             sys.executable,
             "-X",
             "utf8",
@@ -83,15 +86,17 @@ class PointsHandler(APIHandler):
             "--html",
             str(notebook),
         ]
-        self._command = command = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=cards, stderr=said)
-        atexit.register(command.terminate)
-        while (code := command.poll()) is None:
-            await asyncio.sleep(LOOK_SECONDS)
-        atexit.unregister(command.terminate)
+        self._process = process = subprocess.Popen(
+            args, stdin=subprocess.DEVNULL, stdout=stdout, stderr=stderr
+        )
+        atexit.register(process.terminate)
+        while (code := process.poll()) is None:
+            await asyncio.sleep(POLL_SECONDS)
+        atexit.unregister(process.terminate)
         return code
 
 
-def _text(file: IO[bytes]) -> str:
+def _read_text(file: IO[bytes]) -> str:
     file.seek(0)
     return file.read().decode(errors="replace").strip()
 

@@ -1,17 +1,15 @@
-"""The learner's folder: lessons are copied to it, and nothing that a learner changed is ever overwritten.
+"""The learner's workspace. Lessons are copied into it, and a learner's changes are never overwritten.
 
-The rules, for each file of the course:
+Each file of the course is handled according to the workspace's copy:
 
-    in the workspace              what is done
-    not there                     it is copied
-    as the course has it          nothing
-    as an earlier copy left it    it is refreshed
-    anything else                 it is the learner's. A version of the course that was not offered before is
-                                  put beside it, under a name of its own, once
+- Missing: the file is copied.
+- Identical: nothing happens.
+- Unchanged since it was copied: it is updated.
+- Changed by the learner: it is kept. Each new version is saved next to it once, under another name.
 
-What was copied is known by its hash, kept in `.aurora-lab/manifest.json`. A lost or damaged manifest makes
-files count as the learner's, never the other way round; so does a copy that was interrupted. Of a notebook the
-cells are hashed, and not what JupyterLab notes beside them when it is only opened.
+The hashes of copied files are in `.aurora-lab/manifest.json`. If the manifest is lost or damaged, or a copy was
+interrupted, files count as changed by the learner. For a notebook, only the cells are hashed, because JupyterLab
+changes the metadata just by opening it.
 """
 
 from __future__ import annotations
@@ -28,28 +26,32 @@ from datetime import datetime
 from pathlib import Path, PurePosixPath
 from typing import Any
 
-from aurora_lab.cli.failure import CommandError
+from aurora_lab.cli.errors import CommandError
 
-BACKUPS = "backups"
+BACKUP_DIR = "backups"
+
+MANIFEST_VERSION = 1
+"""Every release so far has written version 1; see `controlplane/store.py`."""
 
 
 @dataclass(slots=True)
-class Report:
-    """What `refresh` did; paths are relative to the workspace."""
+class RefreshReport:
+    """The result of `Workspace.refresh`. Paths are relative to the workspace."""
 
     copied: list[str] = field(default_factory=list)
     refreshed: list[str] = field(default_factory=list)
-    beside: list[tuple[str, str]] = field(default_factory=list)
-    """The learner's file, and the name of the new version beside it."""
+    conflicts: list[tuple[str, str]] = field(default_factory=list)
+    """Pairs of a file that the learner changed and the new version that was saved next to it."""
 
 
 @dataclass(frozen=True, slots=True)
-class Lesson:
+class LessonFile:
+    """A lesson's original notebook in the course."""
+
     number: str
     """Two digits."""
     slug: str
     path: Path
-    """The course's notebook."""
 
     @property
     def name(self) -> str:
@@ -57,41 +59,37 @@ class Lesson:
 
 
 def default_workspace() -> Path:
-    """`$AURORA_LAB_WORKSPACE`, or `~/aurora-lab` (if that is a clone of the project, `~/aurora-lab-work`)."""
-    if given := os.environ.get("AURORA_LAB_WORKSPACE"):
-        return Path(given).expanduser().absolute()
+    """Return `$AURORA_LAB_WORKSPACE`, or `~/aurora-lab` (`~/aurora-lab-work` if that is a checkout)."""
+    if configured := os.environ.get("AURORA_LAB_WORKSPACE"):
+        return Path(configured).expanduser().absolute()
     folder = Path.home() / "aurora-lab"
     return folder.with_name("aurora-lab-work") if (folder / "pyproject.toml").exists() else folder
 
 
-def chosen_workspace(given: Path | None) -> Path:
-    """The folder named with `--workspace`, or the default one; absolute."""
-    return (given.expanduser() if given else default_workspace()).absolute()
+def resolve_workspace(option: Path | None) -> Path:
+    """Return the absolute path of the `--workspace` option, or of the default workspace."""
+    return (option.expanduser() if option else default_workspace()).absolute()
 
 
-def list_lessons(course: Path) -> list[Lesson]:
-    found = []
-    for path in sorted(course.glob("*.ipynb")):
+def list_lessons(lessons_dir: Path) -> list[LessonFile]:
+    lessons = []
+    for path in sorted(lessons_dir.glob("*.ipynb")):
         if match := re.fullmatch(r"(\d\d)_(\w+)", path.stem):
-            found.append(Lesson(match[1], match[2], path))
-    return found
+            lessons.append(LessonFile(match[1], match[2], path))
+    return lessons
 
 
-def find_lesson(course: Path, wanted: str) -> Lesson:
-    """A lesson by its number, slug or file name. Raises CommandError."""
-    lessons = list_lessons(course)
-    plain = PurePosixPath(wanted.replace("\\", "/")).name.removesuffix(".ipynb").replace("-", "_").lower()
+def find_lesson(lessons_dir: Path, name: str) -> LessonFile:
+    """Return the lesson with this number, slug or file name. Raise CommandError if there is none."""
+    lessons = list_lessons(lessons_dir)
+    normalized = PurePosixPath(name.replace("\\", "/")).name.removesuffix(".ipynb").replace("-", "_").lower()
     for lesson in lessons:
-        if plain in {lesson.number, lesson.slug, lesson.path.stem} or (
-            plain.isdecimal() and int(plain) == int(lesson.number)
+        if normalized in {lesson.number, lesson.slug, lesson.path.stem} or (
+            normalized.isdecimal() and int(normalized) == int(lesson.number)
         ):
             return lesson
-    there = ", ".join(lesson.path.stem for lesson in lessons) or "none"
-    raise CommandError(f"There is no lesson {wanted!r}. The lessons are: {there}.")
-
-
-MANIFEST = 1
-"""The format of a workspace's manifest. 1 is what every release has written so far; see `controlplane/store.py`."""
+    available = ", ".join(lesson.path.stem for lesson in lessons) or "none"
+    raise CommandError(f"There is no lesson {name!r}. The lessons are: {available}.")
 
 
 class Workspace:
@@ -99,135 +97,135 @@ class Workspace:
         self.folder = folder
 
     @property
-    def manifest(self) -> Path:
-        """The hashes of the files as they were copied here."""
+    def manifest_path(self) -> Path:
+        """The file with the hash of each course file as it was copied."""
         return self.folder / ".aurora-lab" / "manifest.json"
 
-    def refresh(self, course: Path) -> Report:
-        """Bring the course's files here by the rules above. Raises OSError."""
-        report = Report()
-        self.manifest.parent.mkdir(parents=True, exist_ok=True)
-        known = self._read_manifest()
-        for name, content in _files(course):
-            self._refresh_one(name, content, known, report)
-        self._write_manifest(known)
+    def refresh(self, lessons_dir: Path) -> RefreshReport:
+        """Copy or update the course's files, as the module docstring describes. Raise OSError on failure."""
+        report = RefreshReport()
+        self.manifest_path.parent.mkdir(parents=True, exist_ok=True)
+        hashes = self._read_manifest()
+        for name, content in _read_course_files(lessons_dir):
+            self._refresh_file(name, content, hashes, report)
+        self._write_manifest(hashes)
         return report
 
-    def reset(self, lesson: Lesson, now: datetime) -> Path | None:
-        """Put the course's version of a lesson here; return where the learner's went, if there was one.
+    def reset_lesson(self, lesson: LessonFile, now: datetime) -> Path | None:
+        """Restore a lesson's original notebook, and return the path of the learner's backup, if any.
 
-        Raises OSError.
+        Raise OSError on failure.
         """
         target = self.folder / lesson.name
         backup = None
         if target.exists() or target.is_symlink():
-            backup = self._free(f"{BACKUPS}/{lesson.path.stem}.{now:%Y-%m-%d-%H%M%S}.ipynb")
+            backup = self._unused_path(f"{BACKUP_DIR}/{lesson.path.stem}.{now:%Y-%m-%d-%H%M%S}.ipynb")
             backup.parent.mkdir(parents=True, exist_ok=True)
-            # Renamed, not copied, so that there is always one copy of the learner's work.
+            # Rename instead of copying, so that a complete copy of the learner's work always exists.
             target.rename(backup)
         content = lesson.path.read_bytes()
-        _write(target, content)
-        known = self._read_manifest()
-        known[lesson.name] = _digest(lesson.name, content)
-        known.pop(f"offered:{lesson.name}", None)
-        self._write_manifest(known)
+        _write_atomically(target, content)
+        hashes = self._read_manifest()
+        hashes[lesson.name] = _hash_content(lesson.name, content)
+        hashes.pop(f"offered:{lesson.name}", None)
+        self._write_manifest(hashes)
         return backup
 
-    def keep(self, path: Path, now: datetime) -> Path:
-        """Copy a learner's file to a dated backup; returns the copy. Raises OSError."""
-        backup = self._free(f"{BACKUPS}/{path.stem}.{now:%Y-%m-%d-%H%M%S}{path.suffix}")
-        _write(backup, path.read_bytes())
+    def back_up(self, path: Path, now: datetime) -> Path:
+        """Copy a learner's file to a dated backup, and return the backup's path. Raise OSError on failure."""
+        backup = self._unused_path(f"{BACKUP_DIR}/{path.stem}.{now:%Y-%m-%d-%H%M%S}{path.suffix}")
+        _write_atomically(backup, path.read_bytes())
         return backup
 
-    def _refresh_one(self, name: str, content: bytes, known: dict[str, str], report: Report) -> None:
+    def _refresh_file(self, name: str, content: bytes, hashes: dict[str, str], report: RefreshReport) -> None:
         target = self.folder / name
-        new = _digest(name, content)
+        new_hash = _hash_content(name, content)
         if not target.exists() and not target.is_symlink():
-            _write(target, content)
+            _write_atomically(target, content)
             report.copied.append(name)
-        elif (here := _digest_of(target)) == new:
+        elif (current_hash := _hash_file(target)) == new_hash:
             pass
-        elif here is not None and here == known.get(name):
-            _write(target, content)
+        elif current_hash is not None and current_hash == hashes.get(name):
+            _write_atomically(target, content)
             report.refreshed.append(name)
-        elif known.get(f"offered:{name}", known.get(name)) != new:
+        elif hashes.get(f"offered:{name}", hashes.get(name)) != new_hash:
             stem, suffix = os.path.splitext(name)  # noqa: PTH122 - a relative path as text
-            beside = self._free(f"{stem}.updated{suffix}")
-            _write(beside, content)
-            report.beside.append((name, beside.relative_to(self.folder).as_posix()))
-            known[f"offered:{name}"] = new
+            update_path = self._unused_path(f"{stem}.updated{suffix}")
+            _write_atomically(update_path, content)
+            report.conflicts.append((name, update_path.relative_to(self.folder).as_posix()))
+            hashes[f"offered:{name}"] = new_hash
             return
         else:
             return
-        known[name] = new
-        known.pop(f"offered:{name}", None)
+        hashes[name] = new_hash
+        hashes.pop(f"offered:{name}", None)
 
-    def _free(self, name: str) -> Path:
-        """The path for `name`, with a number if the name is taken."""
-        wanted = self.folder / name
-        path, number = wanted, 2
+    def _unused_path(self, name: str) -> Path:
+        """Return the path for `name`, with a number appended if it already exists."""
+        preferred = self.folder / name
+        path, number = preferred, 2
         while path.exists() or path.is_symlink():
-            path = wanted.with_name(f"{wanted.stem}-{number}{wanted.suffix}")
+            path = preferred.with_name(f"{preferred.stem}-{number}{preferred.suffix}")
             number += 1
         return path
 
     def _read_manifest(self) -> dict[str, str]:
         try:
-            files = json.loads(self.manifest.read_bytes())["files"]
+            files = json.loads(self.manifest_path.read_bytes())["files"]
             return {name: digest for name, digest in files.items() if isinstance(digest, str)}
         except (FileNotFoundError, ValueError, KeyError, TypeError, AttributeError):
             return {}
 
-    def _write_manifest(self, known: dict[str, str]) -> None:
-        text = json.dumps({"version": MANIFEST, "files": known}, indent=1, sort_keys=True).encode()
-        if not self.manifest.is_file() or self.manifest.read_bytes() != text:
-            _write(self.manifest, text)
+    def _write_manifest(self, hashes: dict[str, str]) -> None:
+        text = json.dumps({"version": MANIFEST_VERSION, "files": hashes}, indent=1, sort_keys=True).encode()
+        if not self.manifest_path.is_file() or self.manifest_path.read_bytes() != text:
+            _write_atomically(self.manifest_path, text)
 
 
-def _files(course: Path) -> Iterator[tuple[str, bytes]]:
-    """The course's files by relative name, without hidden files and folders."""
-    for path in sorted(course.rglob("*")):
-        relative = path.relative_to(course)
+def _read_course_files(lessons_dir: Path) -> Iterator[tuple[str, bytes]]:
+    """Yield the relative name and content of each course file, skipping hidden files and folders."""
+    for path in sorted(lessons_dir.rglob("*")):
+        relative = path.relative_to(lessons_dir)
         if path.is_file() and not any(part.startswith((".", "__")) for part in relative.parts):
             yield relative.as_posix(), path.read_bytes()
 
 
-def _digest(name: str, content: bytes) -> str:
-    """The hash of what a learner can change in the file."""
+def _hash_content(name: str, content: bytes) -> str:
+    """Return a file's hash. For a notebook, hash only the cells."""
     if name.endswith(".ipynb"):
         with suppress(ValueError, KeyError, TypeError, AttributeError):
-            cells = [_cell(cell) for cell in json.loads(content)["cells"]]
+            cells = [_normalize_cell(cell) for cell in json.loads(content)["cells"]]
             content = json.dumps(cells, sort_keys=True).encode()
     return hashlib.sha256(content).hexdigest()
 
 
-def _cell(cell: dict[str, Any]) -> dict[str, Any]:
-    """A cell in one form, although notebooks can store it in several: texts joined, and nothing empty."""
-    return {name: value for name, value in _whole(cell).items() if value not in ({}, [], None)}
+def _normalize_cell(cell: dict[str, Any]) -> dict[str, Any]:
+    """Return a cell in canonical form, with text joined and empty fields removed."""
+    return {name: value for name, value in _join_lines(cell).items() if value not in ({}, [], None)}
 
 
-def _whole(value: Any) -> Any:
-    """A value with its texts joined: a notebook may store each as a list of lines."""
+def _join_lines(value: Any) -> Any:
+    """Recursively join lists of strings. A notebook may store any text as a list of lines."""
     if isinstance(value, dict):
-        return {name: _whole(item) for name, item in value.items()}
+        return {name: _join_lines(item) for name, item in value.items()}
     if isinstance(value, list):
-        lines = bool(value) and all(isinstance(item, str) for item in value)
-        return "".join(value) if lines else [_whole(item) for item in value]
+        is_text = bool(value) and all(isinstance(item, str) for item in value)
+        return "".join(value) if is_text else [_join_lines(item) for item in value]
     return value
 
 
-def _digest_of(path: Path) -> str | None:
-    """The hash of a regular file; None for anything else, which this module never creates."""
-    return None if path.is_symlink() or not path.is_file() else _digest(path.name, path.read_bytes())
+def _hash_file(path: Path) -> str | None:
+    """Return the hash of a regular file, or None for anything else, which this module never creates."""
+    return None if path.is_symlink() or not path.is_file() else _hash_content(path.name, path.read_bytes())
 
 
-def _write(path: Path, content: bytes) -> None:
-    """Write by renaming, so that readers see the old or the new file, and a full disk leaves the old one."""
+def _write_atomically(path: Path, content: bytes) -> None:
+    """Write and rename a temporary file, so that readers or a full disk never get a partial file."""
     path.parent.mkdir(parents=True, exist_ok=True)
-    handle, name = tempfile.mkstemp(dir=path.parent, prefix=".aurora-lab-")
+    fd, name = tempfile.mkstemp(dir=path.parent, prefix=".aurora-lab-")
     temporary = Path(name)
     try:
-        with os.fdopen(handle, "wb") as file:
+        with os.fdopen(fd, "wb") as file:
             file.write(content)
             file.flush()
             os.fsync(file.fileno())

@@ -1,1 +1,1 @@
-"""Commands that look at the region, change it, and connect to it."""
+"""Commands that inspect, control and connect to the region."""

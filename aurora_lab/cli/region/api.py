@@ -1,4 +1,4 @@
-"""`api`: which parts of AWS's API the region has."""
+"""`aurora-lab api`: shows which AWS API actions and request members the region supports."""
 
 from __future__ import annotations
 
@@ -8,87 +8,89 @@ import textwrap
 import click
 from botocore import xform_name
 
-from aurora_lab.cli.failure import CommandError
-from aurora_lab.cli.typed import say
+from aurora_lab.cli.errors import CommandError
+from aurora_lab.cli.invocation import print_message
 from aurora_lab.emulator.controlplane.api_coverage import ParameterSupport, action_support, parameter_support
 from aurora_lab.emulator.controlplane.interfaces import PROVIDERS
 from aurora_lab.emulator.controlplane.parameters.effects import STORED_ONLY_PARAMETERS
 
-WIDTH = 100
-SETTING_PARAMETERS = ("ModifyDBClusterParameterGroup", "ModifyDBParameterGroup")
+WRAP_WIDTH = 100
+PARAMETER_GROUP_ACTIONS = ("ModifyDBClusterParameterGroup", "ModifyDBParameterGroup")
 
 
 @click.command("api")
 @click.argument("action", required=False)
 def api_command(action: str | None) -> None:
-    """List the actions of AWS's API that this region lacks, or say what becomes of each member of an ACTION.
+    """List the AWS API actions that this region lacks, or show how it handles each member of ACTION.
 
-    ACTION is written as in AWS's API reference or as in the AWS CLI: CreateDBCluster or create-db-cluster.
+    Write ACTION as in AWS's API reference or in the AWS CLI: CreateDBCluster or create-db-cluster.
     """
     if action is None:
-        _lacking()
+        _print_unsupported_actions()
         return
-    service, name = _find(action)
+    service, name = _resolve_action(action)
     if not action_support(service)[name]:
         raise CommandError(
             f"{name} is not offered by this local region. `aurora-lab api` lists all such actions."
         )
-    for decided in parameter_support(service, name):
-        _show(f"{name}, for {decided.product}" if decided.product else name, decided)
-    if name in SETTING_PARAMETERS:
+    for support in parameter_support(service, name):
+        _print_member_support(f"{name}, for {support.product}" if support.product else name, support)
+    if name in PARAMETER_GROUP_ACTIONS:
         click.echo(
-            f"  parameters that no server here obeys:\n{_wrapped(', '.join(sorted(STORED_ONLY_PARAMETERS)))}\n"
+            f"  parameters that no server here obeys:\n{_wrap(', '.join(sorted(STORED_ONLY_PARAMETERS)))}\n"
         )
 
 
-def _lacking() -> None:
+def _print_unsupported_actions() -> None:
     for service in PROVIDERS:
-        here = action_support(service)
-        lacking = sorted(name for name, is_here in here.items() if not is_here)
-        click.echo(f"aws {service}: {len(here) - len(lacking)} of {len(here)} actions are here. Not here:")
-        click.echo(_wrapped(", ".join(lacking)) + "\n")
-    say("What becomes of an action's members: `aurora-lab api CreateDBCluster`.")
+        actions = action_support(service)
+        unsupported = sorted(name for name, is_supported in actions.items() if not is_supported)
+        click.echo(
+            f"aws {service}: {len(actions) - len(unsupported)} of {len(actions)} actions are here. Not here:"
+        )
+        click.echo(_wrap(", ".join(unsupported)) + "\n")
+    print_message("To see how an action's members are handled: `aurora-lab api CreateDBCluster`.")
 
 
-def _find(action: str) -> tuple[str, str]:
-    """An action's service, and its name in AWS's spelling. Raises CommandError."""
-    known = {
+def _resolve_action(action: str) -> tuple[str, str]:
+    """Return an action's service and its API name. Raise CommandError if it is unknown."""
+    by_cli_name = {
         xform_name(name, "-"): (service, name) for service in PROVIDERS for name in action_support(service)
     }
-    asked = action.lower().replace("_", "-") if {"-", "_"} & set(action) else xform_name(action, "-")
-    by_letters = {name.replace("-", ""): where for name, where in known.items()}
-    found = known.get(asked) or by_letters.get(action.lower())
-    if found is None:
-        near = difflib.get_close_matches(asked, known, n=1)
+    cli_name = action.lower().replace("_", "-") if {"-", "_"} & set(action) else xform_name(action, "-")
+    by_lowercase = {name.replace("-", ""): entry for name, entry in by_cli_name.items()}
+    match = by_cli_name.get(cli_name) or by_lowercase.get(action.lower())
+    if match is None:
+        suggestions = difflib.get_close_matches(cli_name, by_cli_name, n=1)
         hint = (
-            f" Did you mean {known[near[0]][1]}?"
-            if near
+            f" Did you mean {by_cli_name[suggestions[0]][1]}?"
+            if suggestions
             else " `aurora-lab api` lists those that are not here."
         )
         raise CommandError(f"Neither RDS, Application Auto Scaling nor DSQL has an action {action}.{hint}")
-    return found
+    return match
 
 
-def _show(title: str, decided: ParameterSupport) -> None:
+def _print_member_support(title: str, support: ParameterSupport) -> None:
     click.echo(f"{title}\n")
-    for heading, names in (("done", decided.implemented), ("recorded, and shown back", decided.recorded)):
+    for heading, names in (("done", support.implemented), ("recorded, and shown back", support.recorded)):
         if names:
-            click.echo(f"  {heading}:\n{_wrapped(', '.join(sorted(names)))}\n")
-    for heading, why in (
-        ("refused", decided.refused),
-        ("refused for Aurora MySQL", decided.refused_for_mysql),
+            click.echo(f"  {heading}:\n{_wrap(', '.join(sorted(names)))}\n")
+    for heading, reason_by_member in (
+        ("refused", support.refused),
+        ("refused for Aurora MySQL", support.refused_for_mysql),
     ):
-        reasons: dict[str, list[str]] = {}
-        for name, reason in why.items():
-            reasons.setdefault(reason, []).append(name)
-        if reasons:
+        members_by_reason: dict[str, list[str]] = {}
+        for name, reason in reason_by_member.items():
+            members_by_reason.setdefault(reason, []).append(name)
+        if members_by_reason:
             click.echo(f"  {heading}:")
-            for reason, refused in reasons.items():
-                click.echo(_wrapped(f"{', '.join(sorted(refused))}: {reason}"))
+            for reason, refused in members_by_reason.items():
+                click.echo(_wrap(f"{', '.join(sorted(refused))}: {reason}"))
             click.echo()
 
 
-def _wrapped(text: str) -> str:
+def _wrap(text: str) -> str:
     return textwrap.fill(
-        text, WIDTH, initial_indent="    ", subsequent_indent="      ", break_on_hyphens=False
+        text, WRAP_WIDTH, initial_indent="    ", subsequent_indent="      ", break_on_hyphens=False
     )

@@ -1,4 +1,4 @@
-"""`aws`: checks, prices and cleans up the real AWS account of the optional cells."""
+"""`aurora-lab aws`: check, price and clean up the real AWS account that the optional cells use."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ import click
 from click.core import ParameterSource
 
 from aurora_lab.cli import context
-from aurora_lab.cli.failure import CommandError
+from aurora_lab.cli.errors import CommandError
+from aurora_lab.cli.invocation import print_message
 from aurora_lab.cli.options import F, home_option
-from aurora_lab.cli.typed import say
 from aurora_lab.course.places import find_places
 from aurora_lab.course.real_aws.api import ENGINE, RealAws, emulated_account
 from aurora_lab.course.real_aws.errors import CredentialsError, RealAwsError
@@ -31,81 +31,88 @@ from aurora_lab.course.real_aws.teardown import TEARDOWN_STALL_SECONDS
 from aurora_lab.models.price_book import PriceBookError
 from aurora_lab.models.price_list import book_to_toml
 
-NO_CREDENTIALS = 3
+EXIT_NO_CREDENTIALS = 3
 """The exit code if there are no credentials that AWS accepts."""
 ENGINES = (ENGINE, "postgres")
 
 
-class NobodyError(CommandError):
-    exit_code = NO_CREDENTIALS
+class NoCredentialsError(CommandError):
+    exit_code = EXIT_NO_CREDENTIALS
 
 
 @contextmanager
-def explained() -> Iterator[None]:
-    """Raise the account's errors as CommandError."""
+def as_command_errors() -> Iterator[None]:
+    """Convert errors from the AWS account into CommandError."""
     try:
         yield
     except CredentialsError as error:
-        raise NobodyError(str(error)) from error
+        raise NoCredentialsError(str(error)) from error
     except RealAwsError as error:
         raise CommandError(str(error)) from error
 
 
 def account_options(command: F) -> F:
-    """`--home`, `--profile`, `--region` and `--on-lab`: which account to use."""
+    """Add `--home`, `--profile`, `--region` and `--on-lab`, which select the account."""
     for option in (
         home_option,
-        click.option(
-            "--on-lab", is_flag=True, help="Try it on the lab's own region instead: nothing costs anything."
-        ),
+        click.option("--on-lab", is_flag=True, help="Use the local region instead of AWS, at no cost."),
         click.option(
             "--region",
             default=PRICE_REGION,
             show_default=True,
-            help="The AWS Region. Named here, it is also the only one in which to look for what lessons have made; "
-            "otherwise that is all of them.",
+            help=(
+                "The AWS Region. If given, only this Region is searched for the lessons' resources; otherwise all "
+                "are."
+            ),
         ),
         click.option(
             "--profile",
-            help="The profile of ~/.aws whose keys are used. Otherwise those of your shell; in a shell of the lab, "
-            "your AWS_PROFILE or the profile `default`.",
+            help=(
+                "The profile in ~/.aws to use. By default, your shell's credentials are used; in a lab shell, your "
+                "AWS_PROFILE or the profile `default`."
+            ),
         ),
     ):
         command = option(command)
     return command
 
 
-def open_account(asked: Mapping[str, Any], **settings: Any) -> RealAws:
-    """The account that the options name. Raises RealAwsError, CommandError."""
-    if asked["on_lab"]:
-        return emulated_account(context.info(context.home()), say=say, **settings)
-    chosen = click.get_current_context().get_parameter_source("region") is not ParameterSource.DEFAULT
-    regions = (asked["region"],) if chosen else None
-    session = open_aws_session(asked["profile"], asked["region"])
-    return RealAws(session, say=say, regions=regions, named_profile=bool(asked["profile"]), **settings)
+def open_account(options: Mapping[str, Any], **settings: Any) -> RealAws:
+    """Return the account that the options select. Raise RealAwsError or CommandError on failure."""
+    if options["on_lab"]:
+        return emulated_account(
+            context.require_running_region(context.get_home()), say=print_message, **settings
+        )
+    has_explicit_region = (
+        click.get_current_context().get_parameter_source("region") is not ParameterSource.DEFAULT
+    )
+    regions = (options["region"],) if has_explicit_region else None
+    session = open_aws_session(options["profile"], options["region"])
+    return RealAws(
+        session, say=print_message, regions=regions, named_profile=bool(options["profile"]), **settings
+    )
 
 
 @click.group("aws")
 def aws_command() -> None:
-    """Use a real AWS account for the optional cells of the lessons: look at it, see prices, remove everything.
+    """Check, price and clean up a real AWS account for the lessons' optional cells.
 
-    The lab needs none of this. Only these commands, and cells after lab.use_real_aws(...), ever reach AWS.
+    The lab doesn't need an account. Only these commands, and cells after lab.use_real_aws(...), ever contact AWS.
 
-    Exit codes: 0 done; 1 something is wrong, and the sentence says what to do; 3 no credentials, or none that AWS
-    accepts.
+    Exit codes: 0 success; 1 an error, whose message says what to do; 3 no credentials, or none that AWS accepts.
     """
 
 
 @aws_command.command("check")
 @account_options
-def check_command(**asked: Any) -> None:
-    """Show whose account and Region it is, whether the cells can run there, and what lessons have left there.
+def check_command(**options: Any) -> None:
+    """Show the account and Region, whether the cells can run there, and any resources left by lessons.
 
-    It checks the default VPC and your permissions, and shows today's engine versions.
+    This checks the default VPC and your permissions, and shows the current engine versions.
     """
-    with explained():
-        account = open_account(asked)
-        _show_account(account, asked)
+    with as_command_errors():
+        account = open_account(options)
+        _print_account(account, options)
         if account.is_free_plan:
             click.echo(FREE_PLAN_EXPLANATION)
         elif account.is_free_plan is None:
@@ -115,13 +122,13 @@ def check_command(**asked: Any) -> None:
             )
         for engine in ENGINES:
             click.echo(f"{engine}: version {account.engine_version(engine)} by default today")
-        looked = account.take_inventory()
-        _list(looked)
-        if looked.mine:
-            say(f"Remove what is yours with `{account.teardown_command_for(looked.mine)}`.")
-        for reminder in account.deployment_reminders(looked):
-            say(reminder)
-        _report(account.run_preflight())
+        inventory = account.take_inventory()
+        _print_inventory(inventory)
+        if inventory.mine:
+            print_message(f"Remove what is yours with `{account.teardown_command_for(inventory.mine)}`.")
+        for reminder in account.deployment_reminders(inventory):
+            print_message(reminder)
+        _report_preflight(account.run_preflight())
 
 
 @aws_command.command("plan")
@@ -131,43 +138,44 @@ def check_command(**asked: Any) -> None:
     type=click.FloatRange(min=0, min_open=True),
     default=DEFAULT_EXPIRY_HOURS,
     show_default=True,
-    help="Hours until what is made expires.",
+    help="Hours until the resources expire.",
 )
 @click.option(
     "--budget",
     type=click.FloatRange(min=0),
     default=DEFAULT_BUDGET_DOLLARS,
     show_default=True,
-    help="Dollars that it may cost until then.",
+    help="The maximum cost in dollars until they expire.",
 )
 @account_options
-def plan_command(lesson: str, hours: float, budget: float, **asked: Any) -> None:
-    """Show what the optional cells of LESSON make, its price an hour, and whether the account allows it.
+def plan_command(lesson: str, hours: float, budget: float, **options: Any) -> None:
+    """Show the resources that LESSON's optional cells create, their hourly price, and whether the account allows
+    them.
 
-    It makes nothing.
+    Nothing is created.
     """
-    with explained():
-        plan = _plan(lesson)
-        for line in plan.format_lines(asked["region"], hours):
+    with as_command_errors():
+        plan = _load_plan(lesson)
+        for line in plan.format_lines(options["region"], hours):
             click.echo(line)
         for fact in plan.price_facts():
             click.echo(f"  [{fact.number}] {fact.text.replace('**', '')} ({fact.source}, {fact.date})")
         plan.require_within_budget(hours, budget)
-        account = open_account(asked, hours=hours, budget=budget)
+        account = open_account(options, hours=hours, budget=budget)
         account.begin(plan)
-        _show_account(account, asked)
+        _print_account(account, options)
         if account.express:
             click.echo(FREE_PLAN_EXPLANATION)
             for line in account.describe_price(account.adapt_plan(plan)):
                 click.echo(line)
-        click.echo(f"Versions, looked up: {', '.join(_versions(account, plan))}")
+        click.echo(f"Versions, looked up: {', '.join(_engine_versions(account, plan))}")
         tags = ", ".join(f"{tag['Key']}={tag['Value']}" for tag in account.tags)
         click.echo(f"Tags: {tags}")
-        looked = account.take_inventory(plan.lesson)
-        if looked.format_lines():
-            _list(looked)
-        _report(account.run_preflight(plan.lesson))
-    say(
+        inventory = account.take_inventory(plan.lesson)
+        if inventory.format_lines():
+            _print_inventory(inventory)
+        _report_preflight(account.run_preflight(plan.lesson))
+    print_message(
         "Nothing was created. The optional cells of the lesson create it, and "
         f"`{account.teardown_command(plan.lesson, account.region)}` removes it."
     )
@@ -175,78 +183,80 @@ def plan_command(lesson: str, hours: float, budget: float, **asked: Any) -> None
 
 @aws_command.command("prices")
 @account_options
-def prices_command(**asked: Any) -> None:
-    """Print today's price book of a Region, from the AWS Price List: for `aurora-lab bill --prices FILE`."""
-    if asked["on_lab"]:
+def prices_command(**options: Any) -> None:
+    """Print a Region's current price book from the AWS Price List, for `aurora-lab bill --prices FILE`."""
+    if options["on_lab"]:
         raise CommandError("The lab's region has no price list: ask AWS, without --on-lab.")
-    with explained():
+    with as_command_errors():
         try:
-            click.echo(book_to_toml(open_account(asked).fetch_price_book()), nl=False)
+            click.echo(book_to_toml(open_account(options).fetch_price_book()), nl=False)
         except PriceBookError as error:
             raise CommandError(str(error)) from error
 
 
 @aws_command.command("teardown")
 @click.argument("lesson", required=False)
-@click.option("--yes", is_flag=True, help="Do not ask.")
-@click.option("--unnamed", is_flag=True, help="Also remove what has nobody's name on it.")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+@click.option("--unnamed", is_flag=True, help="Also remove resources that have no owner's name.")
 @click.option(
     "--minutes",
     type=click.IntRange(1, 600),
     default=int(TEARDOWN_STALL_SECONDS / 60),
     show_default=True,
-    help="How long it may take.",
+    help="The timeout, in minutes.",
 )
 @account_options
-def teardown_command(lesson: str | None, yes: bool, unnamed: bool, minutes: int, **asked: Any) -> None:
-    """Remove what you have made in all lessons (or LESSON), wait, and look again. Run it again after any failure.
+def teardown_command(lesson: str | None, yes: bool, unnamed: bool, minutes: int, **options: Any) -> None:
+    """Remove the resources that you created in all lessons (or LESSON), wait, and verify. Rerun it after any failure.
 
-    Name the profile that the cells used: only its account is searched. What other people have made there is shown and
-    stays.
+    Use the same profile as the cells, because only its account is searched. Other people's resources are listed but
+    not removed.
     """
-    number = None if lesson is None else _number(lesson)
-    with explained():
-        account = open_account(asked)
-        _show_account(account, asked)
-        looked = account.take_inventory(number)
-        if looked.resources_to_delete(unnamed):
-            _list(looked)
-            for hint in account.unowned_resource_hints(looked, unnamed, number):
-                say(hint)
-            which = "what is yours and what has nobody's name on it" if unnamed else "what is yours"
-            if not yes and not click.confirm(f"Delete {which}, without a snapshot?"):
+    number = None if lesson is None else _parse_lesson_number(lesson)
+    with as_command_errors():
+        account = open_account(options)
+        _print_account(account, options)
+        inventory = account.take_inventory(number)
+        if inventory.resources_to_delete(unnamed):
+            _print_inventory(inventory)
+            for hint in account.unowned_resource_hints(inventory, unnamed, number):
+                print_message(hint)
+            scope = "what is yours and what has nobody's name on it" if unnamed else "what is yours"
+            if not yes and not click.confirm(f"Delete {scope}, without a snapshot?"):
                 raise CommandError("Nothing was removed, so it is still billed.")
-        account.remove_resources(looked, unnamed, number, minutes * 60)
+        account.remove_resources(inventory, unnamed, number, minutes * 60)
 
 
-def _plan(lesson: str) -> LessonPlan:
-    number = _number(lesson)
+def _load_plan(lesson: str) -> LessonPlan:
+    number = _parse_lesson_number(lesson)
     plan = read_notebook_plan(find_places().notebook_path(number))
     if plan is None:
         raise CommandError(f"Lesson {number} has no cells for a real AWS account.")
     return plan
 
 
-def _number(lesson: str) -> str:
+def _parse_lesson_number(lesson: str) -> str:
     if not lesson.isdecimal() or len(lesson) > 2:
         raise CommandError(f"{lesson!r} is no lesson: name it by its number, as 05.")
     return lesson.zfill(2)
 
 
-def _versions(account: RealAws, plan: LessonPlan) -> list[str]:
+def _engine_versions(account: RealAws, plan: LessonPlan) -> list[str]:
     engines = {ENGINE if item.product == "Aurora" else "postgres" for item in plan.items}
     return [f"{engine} {account.engine_version(engine)}" for engine in sorted(engines)]
 
 
-def _show_account(account: RealAws, asked: Mapping[str, Any]) -> None:
+def _print_account(account: RealAws, options: Mapping[str, Any]) -> None:
     caller = account.get_caller_identity()
-    where = f"{account.region} of the lab on this machine, not of AWS" if asked["on_lab"] else account.region
+    region_label = (
+        f"{account.region} of the lab on this machine, not of AWS" if options["on_lab"] else account.region
+    )
     profile = f"; profile {account.profile}" if account.profile else ""
-    click.echo(f"Account {caller.account}, as {caller.arn}; Region {where}{profile}")
+    click.echo(f"Account {caller.account}, as {caller.arn}; Region {region_label}{profile}")
 
 
-def _report(findings: PreflightFindings) -> None:
-    """Raises CommandError if the cells would fail."""
+def _report_preflight(findings: PreflightFindings) -> None:
+    """Print the warnings. Raise CommandError if the cells would fail."""
     for warning in findings.warnings:
         click.echo(warning)
     if findings.errors:
@@ -255,6 +265,6 @@ def _report(findings: PreflightFindings) -> None:
         click.echo("Checked: the network and your permissions allow the cells.")
 
 
-def _list(looked: Inventory) -> None:
-    for line in looked.format_lines() or [f"Nothing tagged {TAG_KEY}={TAG_VALUE} is there."]:
+def _print_inventory(inventory: Inventory) -> None:
+    for line in inventory.format_lines() or [f"Nothing tagged {TAG_KEY}={TAG_VALUE} is there."]:
         click.echo(line)

@@ -1,1 +1,1 @@
-"""Commands for those who write lessons, teach and grade."""
+"""Commands for lesson authors, instructors and graders."""

@@ -1,6 +1,6 @@
-"""Runs `aurora-lab serve` for a hub's user. Importing this module loads everything that it needs.
+"""Runs `aurora-lab serve` for a JupyterHub user. Importing this module preloads all its dependencies.
 
-The fork server imports it once, and each learner's JupyterLab starts from there; see hub_spawner.py.
+The fork server imports it once, and forks each learner's JupyterLab from there; see hub_spawner.py.
 """
 
 from __future__ import annotations
@@ -10,14 +10,14 @@ import importlib
 from aurora_lab.cli.learning import jupyter
 from aurora_lab.cli.main import main as command
 
-LOADED_LATER = (
-    *("aurora_lab.cli.teaching.serving", "jupyterhub.singleuser.extension", "jupyter_server_terminals.app"),
+PRELOADED_MODULES = (
+    *("aurora_lab.cli.teaching.serve", "jupyterhub.singleuser.extension", "jupyter_server_terminals.app"),
     *("jupyter_server_terminals.handlers", "jupyter_core.migrate", "terminado"),
 )
 """Modules that the command or JupyterLab would otherwise import later."""
 
-jupyter.load()
-for name in LOADED_LATER:
+jupyter.import_lab_app()
+for name in PRELOADED_MODULES:
     importlib.import_module(name)
 
 

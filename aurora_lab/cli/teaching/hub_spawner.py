@@ -1,7 +1,7 @@
-"""Starts each learner's JupyterLab by forking one process that has loaded it: a whole class signs in at once.
+"""A JupyterHub spawner that forks each learner's JupyterLab from a preloaded process.
 
-`docker/workshop/jupyterhub_config.py` names it. Loading JupyterLab and a region takes seconds of a processor, and
-thirty learners would wait minutes for it.
+Loading JupyterLab and a region takes seconds of CPU time, so thirty learners who sign in at once would wait for
+minutes. `docker/workshop/jupyterhub_config.py` uses this spawner.
 """
 
 from __future__ import annotations
@@ -17,67 +17,73 @@ from pathlib import Path
 from jupyterhub.spawner import SimpleLocalProcessSpawner  # type: ignore[import-untyped]
 from jupyterhub.utils import random_port  # type: ignore[import-untyped]
 
-from aurora_lab.cli.teaching.serving import FORK_SERVER
-from aurora_lab.grader.forked import TEMPLATES, NoServerError, fork_server, make_template, program
+from aurora_lab.cli.teaching.serve import FORK_SERVER_VARIABLE
+from aurora_lab.grader.forked import (
+    TEMPLATES_FOLDER,
+    ForkServerError,
+    create_cluster_template,
+    fork_program,
+    run_fork_server,
+)
 
-SERVER = "aurora_lab.cli.teaching.hub_server"
+SERVER_MODULE = "aurora_lab.cli.teaching.hub_server"
 
 
-class _Class:
-    """What the learners of one hub share: the fork server, and a cluster template to copy."""
+class _SharedResources:
+    """The fork server and the cluster template, which all learners of a hub share."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._ended = contextlib.ExitStack()
-        self._begun = False
-        self._server: Path | None = None
+        self._exit_stack = contextlib.ExitStack()
+        self._started = False
+        self._socket: Path | None = None
 
-    def server(self) -> Path | None:
-        """The fork server's socket, or None if it can't run here. It starts with the first learner."""
+    def fork_server_socket(self) -> Path | None:
+        """Return the fork server's socket, or None if it can't run here. The first call starts it."""
         with self._lock:
-            if not self._begun:
-                self._begun = True
-                atexit.register(self._ended.close)
+            if not self._started:
+                self._started = True
+                atexit.register(self._exit_stack.close)
                 folder = Path(
-                    self._ended.enter_context(tempfile.TemporaryDirectory(prefix="aurora-lab-hub-"))
+                    self._exit_stack.enter_context(tempfile.TemporaryDirectory(prefix="aurora-lab-hub-"))
                 )
-                folder.chmod(0o755)  # the servers' user walks through it where this is root
-                self._server = self._ended.enter_context(fork_server(folder / "own", SERVER))
-                make_template(folder / TEMPLATES, "embedded")
-            return self._server
+                folder.chmod(0o755)  # under root, the database servers' user must traverse it
+                self._socket = self._exit_stack.enter_context(run_fork_server(folder / "own", SERVER_MODULE))
+                create_cluster_template(folder / TEMPLATES_FOLDER, "embedded")
+            return self._socket
 
 
-SHARED = _Class()
+SHARED_RESOURCES = _SharedResources()
 
 
 class ForkingSpawner(SimpleLocalProcessSpawner):  # type: ignore[misc]
-    """JupyterHub's `simple` spawner, whose `cmd` is the arguments of `aurora-lab`."""
+    """JupyterHub's `simple` spawner, but forking. `cmd` holds the arguments for `aurora-lab`."""
 
     port: int
     cmd: list[str]
 
     async def start(self) -> tuple[str, int]:
         """Fork the learner's server, and return its address."""
-        server = await asyncio.to_thread(SHARED.server)
+        server = await asyncio.to_thread(SHARED_RESOURCES.fork_server_socket)
         if server is None:
-            return await self._as_program()
+            return await self._start_subprocess()
         self.port = self.port or random_port()
         home = Path(self.home_dir)
         home.mkdir(parents=True, exist_ok=True)
-        command = [SERVER, *self.cmd, *self.get_args()]
-        environment = {**self.get_env(), FORK_SERVER: str(server)}
-        files = (sys.stdout.fileno(), sys.stderr.fileno())
+        command = [SERVER_MODULE, *self.cmd, *self.get_args()]
+        environment = {**self.get_env(), FORK_SERVER_VARIABLE: str(server)}
+        output_fds = (sys.stdout.fileno(), sys.stderr.fileno())
         try:
-            child = await asyncio.to_thread(program, server, command, home, environment, files)
-        except NoServerError as error:
-            self.log.warning("The fork server does not answer (%s): starting a program instead.", error)
-            return await self._as_program()
-        child.let_go()
-        # `poll` and `stop` do without a Popen, as they do for servers that a hub finds running when it starts.
+            child = await asyncio.to_thread(fork_program, server, command, home, environment, output_fds)
+        except ForkServerError as error:
+            self.log.warning("The fork server does not answer (%s). Starting a new process instead.", error)
+            return await self._start_subprocess()
+        child.detach()
+        # `poll` and `stop` work without a Popen, as for servers that outlive a restart of the hub.
         self.proc, self.pid = None, child.pid
         return self.ip or "127.0.0.1", self.port
 
-    async def _as_program(self) -> tuple[str, int]:
+    async def _start_subprocess(self) -> tuple[str, int]:
         arguments = self.cmd
         self.cmd = [sys.executable, "-P", "-m", "aurora_lab.cli", *arguments]
         try:

@@ -1,1 +1,1 @@
-"""`aurora-lab torture`: breaks a cluster under load, and checks that no confirmed write is lost."""
+"""`aurora-lab torture`: injects faults into a cluster under load, and checks that no acknowledged write is lost."""

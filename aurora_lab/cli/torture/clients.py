@@ -1,8 +1,8 @@
-"""The clients of `aurora-lab torture`: sessions that write and read through the endpoints, whatever happens.
+"""The torture workload: sessions that keep writing and reading through the endpoints during faults.
 
-Writers use the cluster endpoint. A session on each instance's own endpoint reads as long as its connection holds, so
-rows must not disappear there. Others open a new connection through the reader endpoint each time: whatever instance
-that leads to must not be stale.
+Writers use the cluster endpoint. One session on each instance endpoint reads for as long as its connection lasts, to
+check that rows never disappear. Further sessions reconnect through the reader endpoint for every read, to check that
+it never resolves to a stale instance.
 """
 
 from __future__ import annotations
@@ -13,102 +13,112 @@ from typing import Any
 
 from psycopg import sql
 
-from aurora_lab.cli.torture.history import History, Sight
-from aurora_lab.cli.torture.region import Arena
-from aurora_lab.testing.pulse import Pulse, Session
+from aurora_lab.cli.torture.history import History, VisibleRows
+from aurora_lab.cli.torture.target import TortureTarget
+from aurora_lab.testing.write_probe import ProbeSession, WriteProbe
 
-WRITERS, VISITORS = 3, 2
-BULKY = 20
-"""One in this many writes has BULK more bytes of log: longer than one flush, and across the ends of segments."""
-BULK = 300_000
-PACE_SECONDS = 0.002
-"""Between a session's writes, so that the machine is busy with faults, not with rows."""
-LOOK_SECONDS = 0.4
-_ENDS = """
+WRITER_SESSIONS, READER_ENDPOINT_SESSIONS = 3, 2
+LARGE_WRITE_EVERY = 20
+"""One in this many writes adds `LARGE_WRITE_BYTES` of WAL, to span several flushes and segment boundaries."""
+LARGE_WRITE_BYTES = 300_000
+WRITE_INTERVAL_SECONDS = 0.002
+"""The pause between a session's writes, so that the machine spends its time on faults rather than rows."""
+READ_INTERVAL_SECONDS = 0.4
+_BOUNDARIES_SQL = """
     SELECT previous, n FROM (
         SELECT n, LAG(n, 1, 0) OVER (ORDER BY n) AS previous, LEAD(n) OVER (ORDER BY n) AS later FROM {table}
     ) AS numbered WHERE n > previous + 1 OR later IS NULL
 """
-"""What `Sight.of` needs: a few rows, however long the table is."""
+"""Selects the input of `VisibleRows.from_boundaries`, which is a few rows however large the table is."""
 
 
-class Clients:
-    """Sessions that run until `stop`. `table` must exist."""
+class Workload:
+    """Client sessions that write to and read from an existing `table` until `stop` is called."""
 
-    whoami = "SELECT aurora_db_instance_identifier()"
-    server = "aurora_db_instance_identifier()"
+    instance_name_query = "SELECT aurora_db_instance_identifier()"
+    writer_name_expression = "aurora_db_instance_identifier()"
     """SQL for the name of the server that acknowledges a write."""
 
-    def __init__(self, arena: Arena, table: str) -> None:
+    def __init__(self, target: TortureTarget, table: str) -> None:
         self.history = History()
-        self._arena = arena
+        self._target = target
         self._table = table
-        shown = arena.status()
-        work = [
-            *[(self._write, shown["endpoint"], PACE_SECONDS)] * WRITERS,
-            *[(self._read, item["endpoint"], LOOK_SECONDS) for item in shown["instances"]],
-            *[(self._visit, shown["reader_endpoint"], LOOK_SECONDS)]
-            * (VISITORS if shown["reader_endpoint"] else 0),
+        status = target.status()
+        sessions = [
+            *[(self._write_session, status["endpoint"], WRITE_INTERVAL_SECONDS)] * WRITER_SESSIONS,
+            *[
+                (self._instance_read_session, instance["endpoint"], READ_INTERVAL_SECONDS)
+                for instance in status["instances"]
+            ],
+            *[(self._reader_endpoint_session, status["reader_endpoint"], READ_INTERVAL_SECONDS)]
+            * (READER_ENDPOINT_SESSIONS if status["reader_endpoint"] else 0),
         ]
-        self._pulses = [
-            Pulse(partial(session, host), pace, errors=arena.refusals) for session, host, pace in work
+        self._probes = [
+            WriteProbe(partial(session, host), interval, errors=target.client_errors)
+            for session, host, interval in sessions
         ]
 
     def stop(self) -> History:
-        """End the sessions; returns their history."""
-        self.history.end()
-        for pulse in self._pulses:
-            pulse.close()
+        """Stop the sessions and return their history."""
+        self.history.mark_end()
+        for probe in self._probes:
+            probe.close()
         return self.history
 
     def _connect(self, host: str) -> Any:
-        """A new connection, which the caller closes."""
-        self.history.now()
-        return closing(self._arena.connect(host, options="-c statement_timeout=10s"))
+        """Return a context manager for a new connection."""
+        self.history.advance_clock()
+        return closing(self._target.connect(host, options="-c statement_timeout=10s"))
 
-    def _ask(self, connection: Any, question: str) -> list[tuple[Any, ...]]:
-        found: list[tuple[Any, ...]] = connection.execute(question).fetchall()
-        return found
+    def _fetch_all(self, connection: Any, query: str) -> list[tuple[Any, ...]]:
+        rows: list[tuple[Any, ...]] = connection.execute(query).fetchall()
+        return rows
 
-    def _write(self, host: str) -> Session:
+    def _write_session(self, host: str) -> ProbeSession:
         insert = sql.SQL("""
             INSERT INTO {} (n) VALUES (%s)
             RETURNING {},
                       current_setting('server_version_num') || left(pg_walfile_name(pg_current_wal_lsn()), 8)
-        """).format(sql.Identifier(self._table), sql.SQL(self.server))
+        """).format(sql.Identifier(self._table), sql.SQL(self.writer_name_expression))
         with self._connect(host) as connection:
             while True:
-                number, newest = self.history.send()
-                with connection.transaction() if number % BULKY == 0 else nullcontext():
-                    if number % BULKY == 0:
+                number, newest_timeline = self.history.begin_write()
+                with connection.transaction() if number % LARGE_WRITE_EVERY == 0 else nullcontext():
+                    if number % LARGE_WRITE_EVERY == 0:
                         connection.execute(
-                            "SELECT pg_logical_emit_message(true, 'bulk', repeat('x', %s))", (BULK,)
+                            "SELECT pg_logical_emit_message(true, 'bulk', repeat('x', %s))",
+                            (LARGE_WRITE_BYTES,),
                         )
                     ((writer, timeline),) = connection.execute(insert, (number,)).fetchall()
-                self.history.acknowledge(number, writer, timeline, newest)
+                self.history.acknowledge(number, writer, timeline, newest_timeline)
                 yield
 
-    def _read(self, host: str) -> Session:
+    def _instance_read_session(self, host: str) -> ProbeSession:
         with self._connect(host) as connection:
-            ((server,),) = self._ask(connection, self.whoami)
-            seen = Sight()
+            ((server,),) = self._fetch_all(connection, self.instance_name_query)
+            visible = VisibleRows()
             while True:
-                seen, _late, _lacks = self._look(connection, server, seen)
+                visible, _staleness, _missing = self._read_and_record(connection, server, visible)
                 yield
 
-    def _visit(self, host: str) -> Session:
+    def _reader_endpoint_session(self, host: str) -> ProbeSession:
         with self._connect(host) as connection:
-            ((server,),) = self._ask(connection, self.whoami)
-            seen, late, _ = self._look(connection, server, Sight())
-            # One that isn't available any more, or only now, may be behind.
-            if late and self._arena.available(server):
-                seen, late, lacks = self._look(connection, server, seen)
-                if late:
-                    self.history.blame(server, late, lacks)
+            ((server,),) = self._fetch_all(connection, self.instance_name_query)
+            visible, staleness, _ = self._read_and_record(connection, server, VisibleRows())
+            # An instance may lag while it is unavailable or has only just recovered, so check its status and read
+            # again.
+            if staleness and self._target.is_instance_available(server):
+                visible, staleness, missing = self._read_and_record(connection, server, visible)
+                if staleness:
+                    self.history.record_stale_reader(server, staleness, missing)
             yield
 
-    def _look(self, connection: Any, server: str, before: Sight) -> tuple[Sight, float, int]:
-        """Read the table; also returns by how many seconds the answer is too old, and how many writes it lacks."""
-        asked = self.history.now()
-        seen = Sight.of(self._ask(connection, _ENDS.format(table=self._table)))
-        return seen, *self.history.show(server, asked, seen, before)
+    def _read_and_record(
+        self, connection: Any, server: str, previous: VisibleRows
+    ) -> tuple[VisibleRows, float, int]:
+        """Read the table. Return the visible rows, their staleness in seconds and the number of missing writes."""
+        started_at = self.history.advance_clock()
+        visible = VisibleRows.from_boundaries(
+            self._fetch_all(connection, _BOUNDARIES_SQL.format(table=self._table))
+        )
+        return visible, *self.history.record_read(server, started_at, visible, previous)

@@ -1,9 +1,9 @@
-"""`aurora-lab torture`: breaks a cluster on purpose, and checks that nothing is lost.
+"""`aurora-lab torture`: injects faults into a cluster and checks that nothing is lost.
 
-It works like Jepsen: clients record the answers that they get (`clients.py`), a nemesis breaks things (`nemesis.py`),
-and after each round everything is repaired and the record is checked (`history.py`). In some rounds the cluster is also
-restored, and the copy is checked (`restores.py`). Between rounds, it is restored while it is stopped, or backtracked.
-A cluster that doesn't recover is a violation, too.
+It works like Jepsen. Clients record their results (`clients.py`) while a nemesis injects faults (`nemesis.py`). After
+each round, the faults are undone and the history is checked (`history.py`). Some rounds also restore the cluster and
+check the copy (`restores.py`). Between rounds, the cluster is restored while it is stopped, or backtracked. A cluster
+that doesn't recover is a violation, too.
 """
 
 from __future__ import annotations
@@ -22,287 +22,347 @@ from typing import TypeVar
 import click
 from rich.console import Console
 
-from aurora_lab.cli.torture.clients import Clients
-from aurora_lab.cli.torture.dsql import DsqlArena, DsqlClients, DsqlRestore
-from aurora_lab.cli.torture.history import History, Seconds
-from aurora_lab.cli.torture.instance import InstanceArena, InstanceClients, InstanceRestore
-from aurora_lab.cli.torture.mysql import MySqlArena, MySqlClients
-from aurora_lab.cli.torture.nemesis import SLOW_REBOOT, Nemesis, Upgrades
-from aurora_lab.cli.torture.region import CLUSTER, LOOK_SECONDS, UNANSWERED, Arena, arena
-from aurora_lab.cli.torture.restores import EACH, NEW_BASE, STOPPED, Restore, kind_of_restore
-from aurora_lab.cli.torture.single_primary import SinglePrimaryArena
+from aurora_lab.cli.torture.clients import Workload
+from aurora_lab.cli.torture.dsql import DsqlRestoreCheck, DsqlTarget, DsqlWorkload
+from aurora_lab.cli.torture.history import Duration, History
+from aurora_lab.cli.torture.mysql import MySqlTarget, MySqlWorkload
+from aurora_lab.cli.torture.nemesis import SLOW_REBOOT, Nemesis
+from aurora_lab.cli.torture.rds_instance import (
+    RdsInstanceRestoreCheck,
+    RdsInstanceTarget,
+    RdsInstanceWorkload,
+)
+from aurora_lab.cli.torture.restores import (
+    BEFORE_NEW_BASE,
+    ROUNDS_PER_RESTORE,
+    STOPPED_SOURCE,
+    RestoreCheck,
+    restore_kind_for_round,
+)
+from aurora_lab.cli.torture.single_primary import SinglePrimaryTarget
+from aurora_lab.cli.torture.target import (
+    CLUSTER_NAME,
+    POLL_SECONDS,
+    TRANSIENT_ERRORS,
+    TortureTarget,
+    running_target,
+)
+from aurora_lab.cli.torture.upgrades import UpgradeInjector
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home, default_home
 from aurora_lab.emulator.runtime.timeouts import wait_until
-from aurora_lab.testing.cluster import READY_SECONDS
+from aurora_lab.testing.cluster import READY_TIMEOUT_SECONDS
 
 T = TypeVar("T")
 
-ARENAS: dict[str, type[Arena]] = {kind.engine: kind for kind in (Arena, MySqlArena, InstanceArena, DsqlArena)}
-CLIENTS = {
-    Arena.engine: Clients,
-    MySqlArena.engine: MySqlClients,
-    InstanceArena.engine: InstanceClients,
-    DsqlArena.engine: DsqlClients,
+TARGET_CLASSES: dict[str, type[TortureTarget]] = {
+    kind.engine: kind for kind in (TortureTarget, MySqlTarget, RdsInstanceTarget, DsqlTarget)
 }
-RESTORES: dict[str, type[Restore]] = {InstanceArena.engine: InstanceRestore, DsqlArena.engine: DsqlRestore}
-WRITES = 100
-"""How many writes are acknowledged before a source is stopped, and on either side of a backtrack's moment."""
-ROUND = 10
-"""The number of faults between two checks."""
+WORKLOAD_CLASSES = {
+    TortureTarget.engine: Workload,
+    MySqlTarget.engine: MySqlWorkload,
+    RdsInstanceTarget.engine: RdsInstanceWorkload,
+    DsqlTarget.engine: DsqlWorkload,
+}
+RESTORE_CHECK_CLASSES: dict[str, type[RestoreCheck]] = {
+    RdsInstanceTarget.engine: RdsInstanceRestoreCheck,
+    DsqlTarget.engine: DsqlRestoreCheck,
+}
+MIN_WRITES = 100
+"""The number of writes to acknowledge before a source is stopped, and on each side of a backtrack's target."""
+FAULTS_PER_ROUND = 10
 DEFAULT_FAULTS = 100
-ANSWER_SECONDS = 60.0
+RETRY_TIMEOUT_SECONDS = 60.0
 
 
 @dataclass
-class Verdict:
+class TortureReport:
     faults: Counter[str] = field(default_factory=Counter)
     writer_kills: int = 0
     sent: int = 0
     acknowledged: int = 0
     timelines: int = 0
-    closed: Seconds = field(default_factory=Seconds)
-    """The longest time without a write."""
+    longest_downtime: Duration = field(default_factory=Duration)
     reads: Counter[str] = field(default_factory=Counter)
-    """How often each instance was read."""
+    """The number of reads from each instance."""
     restores: list[str] = field(default_factory=list)
-    vanished: int = 0
-    """Rows that a reader showed, but that were never acknowledged and are gone: no violation."""
+    vanished_rows: int = 0
+    """The number of unacknowledged rows that a reader returned and that are gone. These aren't violations."""
     violations: list[str] = field(default_factory=list)
     interrupted: bool = False
-    """Whether somebody ended it. Then the last round wasn't checked."""
+    """Whether the user interrupted the run, in which case the last round wasn't checked."""
 
-    def count(self, history: History) -> None:
-        """Add the figures of a round."""
+    def add_round(self, history: History) -> None:
+        """Add a round's counts to the totals."""
         self.sent += history.sent
         self.acknowledged += len(history.acknowledged)
         self.timelines += len(history.writers)
-        self.closed = self.closed.longest(history.closed)
-        self.reads += history.reads
+        self.longest_downtime = self.longest_downtime.fieldwise_max(history.longest_downtime)
+        self.reads += history.read_counts
 
-    def text(self, seed: int) -> str:
+    def format_summary(self, seed: int) -> str:
         kinds = ", ".join(f"{count} {kind}" for kind, count in self.faults.most_common())
         reads = ", ".join(f"{name} {count} times" for name, count in sorted(self.reads.items()))
         lines = [
             f"seed {seed}: {self.faults.total()} faults, {self.writer_kills} of them took the writer ({kinds})",
             f"{self.acknowledged} of {self.sent} writes were acknowledged, on {self.timelines} timelines",
-            f"nobody could write for {self.closed.real:.0f} s at most",
+            f"nobody could write for {self.longest_downtime.real:.0f} s at most",
             f"read: {reads or 'nothing'}",
             f"restored: {', '.join(self.restores) or 'nothing'}",
         ]
-        if self.vanished:
-            lines.append(f"{self.vanished} unacknowledged rows were seen on a reader, and then gone")
+        if self.vanished_rows:
+            lines.append(f"{self.vanished_rows} unacknowledged rows were seen on a reader, and then gone")
         if self.interrupted:
             lines.append("interrupted: the faults since the last judgement do not count")
-        lines += [f"VIOLATION: {each}" for each in self.violations] or ["no violation"]
+        lines += [f"VIOLATION: {violation}" for violation in self.violations] or ["no violation"]
         return "\n".join(lines)
 
 
-class Play:
-    """Breaks the cluster in rounds; after each, everything is repaired and the record is checked."""
+class TortureRun:
+    """Injects faults in rounds. After each round, it undoes them and checks the history."""
 
     def __init__(
         self,
-        there: Arena,
+        target: TortureTarget,
         seed: int,
-        enough: Callable[[Verdict], bool],
-        progress: Callable[[Verdict], None] = lambda _verdict: None,
+        should_stop: Callable[[TortureReport], bool],
+        progress: Callable[[TortureReport], None] = lambda _report: None,
         *,
-        a_round: int = ROUND,
-        upgrades: Upgrades | None = None,
-        restores: bool = False,
+        faults_per_round: int = FAULTS_PER_ROUND,
+        upgrades: UpgradeInjector | None = None,
+        check_restores: bool = False,
     ) -> None:
-        """It ends when `enough` returns true, or something is wrong. A round has `a_round` faults at most."""
-        self.verdict = Verdict()
-        self._there, self._seed = there, seed
-        self._enough, self._progress = enough, progress
-        self._a_round, self._restores, self._upgrades = a_round, restores, upgrades
-        self._nemesis = Nemesis(there, seed, upgrades)
-        self._upgraded: Counter[str] = Counter()
+        """The run ends at the first violation, or when `should_stop` returns true."""
+        self.report = TortureReport()
+        self._target, self._seed = target, seed
+        self._should_stop, self._progress = should_stop, progress
+        self._faults_per_round, self._check_restores, self._upgrades = (
+            faults_per_round,
+            check_restores,
+            upgrades,
+        )
+        self._nemesis = Nemesis(target, seed, upgrades)
+        self._upgrade_counts: Counter[str] = Counter()
 
-    def go(self) -> Verdict:
-        verdict, number = self.verdict, 0
+    def run(self) -> TortureReport:
+        report, round_number = self.report, 0
         try:
-            while not verdict.violations and not (number and self._enough(verdict)):
-                if self._upgrades is not None and self._upgrades.used_up():
-                    self._there.delete()
-                    self._there.make()
-                number += 1
-                with self._there.watching_window(verdict.violations):
-                    self._round(number)
+            while not report.violations and not (round_number and self._should_stop(report)):
+                if self._upgrades is not None and self._upgrades.is_at_newest_version():
+                    self._target.delete()
+                    self._target.provision()
+                round_number += 1
+                with self._target.check_restore_window(report.violations):
+                    self._run_round(round_number)
                 # Also after the last round, so that a short run has them, too.
-                if self._restores and (number % EACH == EACH - 1 or self._enough(verdict)):
-                    self._between_rounds(number)
+                if self._check_restores and (
+                    round_number % ROUNDS_PER_RESTORE == ROUNDS_PER_RESTORE - 1 or self._should_stop(report)
+                ):
+                    self._check_offline_recovery(round_number)
         except KeyboardInterrupt:
-            verdict.interrupted = True
-        return verdict
+            report.interrupted = True
+        return report
 
-    def _round(self, number: int) -> None:
-        there, verdict, table = self._there, self.verdict, f"told_{number}"
-        endpoint = str(there.status()["endpoint"])
-        insist(there, partial(there.make_table, table), "a table can be made")
-        clients = CLIENTS[there.engine](there, table)
-        restore = RESTORES.get(there.engine, Restore)
-        begin = partial(restore, there, clients.history, table, f"restore {self._seed} {number}")
-        kind = kind_of_restore(number, restore.snapshots) if self._restores else None
-        beside = begin(kind) if kind else None
-        after = begin(NEW_BASE) if self._restores and isinstance(there, SinglePrimaryArena) else None
+    def _run_round(self, round_number: int) -> None:
+        target, report, table = self._target, self.report, f"told_{round_number}"
+        endpoint = str(target.status()["endpoint"])
+        retry_until_success(target, partial(target.create_table, table), "a table can be made")
+        workload = WORKLOAD_CLASSES[target.engine](target, table)
+        check_class = RESTORE_CHECK_CLASSES.get(target.engine, RestoreCheck)
+        start_check = partial(
+            check_class, target, workload.history, table, f"restore {self._seed} {round_number}"
+        )
+        kind = (
+            restore_kind_for_round(round_number, check_class.supports_snapshots)
+            if self._check_restores
+            else None
+        )
+        concurrent_check = start_check(kind) if kind else None
+        new_base_check = (
+            start_check(BEFORE_NEW_BASE)
+            if self._check_restores and isinstance(target, SinglePrimaryTarget)
+            else None
+        )
         try:
-            with there.loading():
-                self._strike(beside)
-            self._settle(clients.history)
-        except UNANSWERED as error:  # TimeoutError is one, too.
-            verdict.violations.append(str(error))
-        history = clients.stop()
-        verdict.count(history)
-        for each in filter(None, (beside, after)):
-            verdict.violations += each.finish()
-            verdict.restores.append(each.title)
-        rows = rows_of(there, endpoint, table)
+            with target.bulk_load():
+                self._inject_faults(concurrent_check)
+            self._wait_for_recovery(workload.history)
+        except TRANSIENT_ERRORS as error:  # This includes TimeoutError.
+            report.violations.append(str(error))
+        history = workload.stop()
+        report.add_round(history)
+        for check in filter(None, (concurrent_check, new_base_check)):
+            report.violations += check.finish()
+            report.restores.append(check.title)
+        rows = read_final_rows(target, endpoint, table)
         if rows is None:
-            verdict.violations.append("the cluster does not answer")
+            report.violations.append("the cluster does not answer")
             return
-        verdict.vanished += history.vanished(rows)
-        verdict.violations += history.violations(rows)
+        report.vanished_rows += history.count_vanished_rows(rows)
+        report.violations += history.find_violations(rows)
         if not history.acknowledged:
-            verdict.violations.append("nothing was acknowledged")
+            report.violations.append("nothing was acknowledged")
 
-    def _between_rounds(self, number: int) -> None:
-        """Check the ways back that interrupt the clients."""
+    def _check_offline_recovery(self, round_number: int) -> None:
+        """Check the kinds of recovery that interrupt the clients: backtracking, and restoring a stopped source."""
         try:
-            if self._there.backtrack_window and not self.verdict.violations:
-                self._backtrack(f"backtracked_{number}")
-            if not self.verdict.violations:
-                self._restore_stopped(f"stopped_{number}")
-        except UNANSWERED as error:
-            self.verdict.violations.append(str(error))
+            if self._target.backtrack_window and not self.report.violations:
+                self._check_backtrack(f"backtracked_{round_number}")
+            if not self.report.violations:
+                self._check_stopped_restore(f"stopped_{round_number}")
+        except TRANSIENT_ERRORS as error:
+            self.report.violations.append(str(error))
 
     @contextmanager
-    def _writing(self, table: str) -> Iterator[History]:
-        """Have clients write to a new table. Raises TimeoutError."""
-        there = self._there
-        insist(there, partial(there.make_table, table), "a table can be made")
-        clients = CLIENTS[there.engine](there, table)
+    def _running_workload(self, table: str) -> Iterator[History]:
+        """Run a workload on a new table and yield its history. May raise TimeoutError."""
+        target = self._target
+        retry_until_success(target, partial(target.create_table, table), "a table can be made")
+        workload = WORKLOAD_CLASSES[target.engine](target, table)
         try:
-            there.until(lambda: len(clients.history.acknowledged) > WRITES, "the cluster takes writes")
-            yield clients.history
+            target.wait_for(
+                lambda: len(workload.history.acknowledged) > MIN_WRITES, "the cluster takes writes"
+            )
+            yield workload.history
         finally:
-            clients.stop()
+            workload.stop()
 
-    def _restore_stopped(self, table: str) -> None:
-        """Stop the source under its clients: its copy must have the very last commits."""
-        there = self._there
-        with self._writing(table) as history:
-            there.stop_source()
-        restore = RESTORES.get(there.engine, Restore)(there, history, table, f"{self._seed} {table}", STOPPED)
-        self.verdict.violations += restore.finish()
-        self.verdict.restores.append(restore.title)
-        there.start_source()
+    def _check_stopped_restore(self, table: str) -> None:
+        """Stop the source under load and check that its restored copy has the very last commits."""
+        target = self._target
+        with self._running_workload(table) as history:
+            target.stop_source()
+        restore = RESTORE_CHECK_CLASSES.get(target.engine, RestoreCheck)(
+            target, history, table, f"{self._seed} {table}", STOPPED_SOURCE
+        )
+        self.report.violations += restore.finish()
+        self.report.restores.append(restore.title)
+        target.start_source()
 
-    def _backtrack(self, table: str) -> None:
-        """Backtrack into the clients' writes, and then forward again: every instance must have just that moment."""
-        there = self._there
-        with self._writing(table) as history:
-            middle = history.moment()
-            there.until(lambda: len(history.acknowledged) > middle.acknowledged + WRITES, "more is written")
-        for moment in (middle, history.moment()):
-            title = f"by a backtrack to {moment.at:%H:%M:%S.%f}"[:-3]
-            self.verdict.restores.append(title)
-            there.rds.backtrack_db_cluster(DBClusterIdentifier=CLUSTER, BacktrackTo=moment.at, Force=True)
-            there.wait()
+    def _check_backtrack(self, table: str) -> None:
+        """Backtrack to the middle of a workload and forward again, checking every instance's rows each time."""
+        target = self._target
+        with self._running_workload(table) as history:
+            middle = history.current_point()
+            target.wait_for(
+                lambda: len(history.acknowledged) > middle.acknowledged + MIN_WRITES, "more is written"
+            )
+        for point in (middle, history.current_point()):
+            title = f"by a backtrack to {point.at:%H:%M:%S.%f}"[:-3]
+            self.report.restores.append(title)
+            target.rds.backtrack_db_cluster(
+                DBClusterIdentifier=CLUSTER_NAME, BacktrackTo=point.at, Force=True
+            )
+            target.wait_until_healthy()
             # The API drops the microseconds.
-            since = history.moment_before(moment.at - timedelta(milliseconds=1))
-            for instance in there.status()["instances"]:
-                rows = insist(
-                    there, partial(there.rows, instance["endpoint"], table), f"{instance['id']} answers"
+            since = history.point_at(point.at - timedelta(milliseconds=1))
+            for instance in target.status()["instances"]:
+                rows = retry_until_success(
+                    target,
+                    partial(target.read_rows, instance["endpoint"], table),
+                    f"{instance['id']} answers",
                 )
-                wrong = history.violations_of_restored(rows, since, moment)
-                self.verdict.violations += [
-                    f"restored {title}, on {instance['id']}: {each}" for each in wrong
+                violations = history.find_restore_violations(rows, since, point)
+                self.report.violations += [
+                    f"restored {title}, on {instance['id']}: {violation}" for violation in violations
                 ]
 
-    def _strike(self, restore: Restore | None) -> None:
-        """Cause a round's faults, and undo them. Raises TimeoutError."""
-        nemesis, verdict = self._nemesis, self.verdict
+    def _inject_faults(self, restore: RestoreCheck | None) -> None:
+        """Inject one round's faults and undo them. May raise TimeoutError."""
+        nemesis, report = self._nemesis, self.report
         try:
-            for _ in range(self._a_round):
-                kind = nemesis.strike()
-                verdict.faults, verdict.writer_kills = nemesis.done + self._upgraded, nemesis.writer_kills
-                self._progress(verdict)
+            for _ in range(self._faults_per_round):
+                kind = nemesis.inject_random_fault()
+                report.faults, report.writer_kills = (
+                    nemesis.fault_counts + self._upgrade_counts,
+                    nemesis.writer_kills,
+                )
+                self._progress(report)
                 if restore is not None:
-                    restore.perhaps()
-                # The next fault might mend a reader that has given its writer up.
-                if kind == SLOW_REBOOT or self._enough(verdict):
+                    restore.maybe_start()
+                # End the round after a slow reboot. Another fault could repair, and so hide, a reader that has
+                # stopped replicating.
+                if kind == SLOW_REBOOT or self._should_stop(report):
                     break
         finally:
-            nemesis.undo()
+            nemesis.undo_faults()
 
-    def _settle(self, history: History) -> None:
-        """Wait until the cluster is well, and each instance has what was acknowledged. Raises TimeoutError."""
-        there = self._there
-        there.until(there.is_well, "everything is available again, once nothing is broken any more")
-        moment = history.moment()
-        there.until(lambda: len(history.acknowledged) > moment.acknowledged, "the cluster takes writes again")
-        servers = [item["id"] for item in there.status()["instances"]]
+    def _wait_for_recovery(self, history: History) -> None:
+        """Wait until the cluster is healthy and every instance has the acknowledged writes. May raise TimeoutError."""
+        target = self._target
+        target.wait_for(target.is_healthy, "everything is available again, once nothing is broken any more")
+        point = history.current_point()
+        target.wait_for(
+            lambda: len(history.acknowledged) > point.acknowledged, "the cluster takes writes again"
+        )
+        servers = [item["id"] for item in target.status()["instances"]]
 
-        def behind() -> str:
-            lacks = history.behind(servers, moment)
-            return ", ".join(f"{name} still lacks {count} writes" for name, count in lacks.items())
+        def describe_lagging() -> str:
+            missing = history.count_missing_writes(servers, point)
+            return ", ".join(f"{name} still lacks {count} writes" for name, count in missing.items())
 
-        if not wait_until(lambda: history.stale or not behind(), READY_SECONDS, LOOK_SECONDS, behind):
-            self.verdict.violations.append(f"{behind()} that were acknowledged before all was well again")
+        if not wait_until(
+            lambda: history.stale_readers or not describe_lagging(),
+            READY_TIMEOUT_SECONDS,
+            POLL_SECONDS,
+            describe_lagging,
+        ):
+            self.report.violations.append(
+                f"{describe_lagging()} that were acknowledged before all was well again"
+            )
         if self._upgrades is not None:
-            self._upgraded = self._upgrades.ended()
-            self.verdict.faults = self._nemesis.done + self._upgraded
+            self._upgrade_counts = self._upgrades.count_finished_upgrades()
+            self.report.faults = self._nemesis.fault_counts + self._upgrade_counts
 
 
-def insist(there: Arena, action: Callable[[], T], what: str) -> T:
-    """What an action returns, once the cluster answers. Raises TimeoutError."""
-    found: list[T] = []
+def retry_until_success(target: TortureTarget, action: Callable[[], T], description: str) -> T:
+    """Retry `action` on client errors and return its result. May raise TimeoutError."""
+    results: list[T] = []
 
-    def done() -> bool:
-        with suppress(*there.refusals):
-            found.append(action())
-        return bool(found)
+    def attempt() -> bool:
+        with suppress(*target.client_errors):
+            results.append(action())
+        return bool(results)
 
-    there.until(done, what, ANSWER_SECONDS)
-    return found[0]
+    target.wait_for(attempt, description, RETRY_TIMEOUT_SECONDS)
+    return results[0]
 
 
-def rows_of(there: Arena, endpoint: str, table: str) -> list[int] | None:
-    """The table's final rows; None if the cluster doesn't answer."""
+def read_final_rows(target: TortureTarget, endpoint: str, table: str) -> list[int] | None:
+    """Return the table's rows, or None if the cluster doesn't respond."""
     try:
-        return insist(there, partial(there.rows, endpoint, table), "the cluster answers")
+        return retry_until_success(target, partial(target.read_rows, endpoint, table), "the cluster answers")
     except TimeoutError:
         return None
 
 
 @click.command("torture")
-@click.option("--seed", type=int, help="Play the same faults again (default: another each time).")
-@click.option("--minutes", type=click.FloatRange(0.1), help="How long.")
+@click.option("--seed", type=int, help="Repeat the faults of this seed (default: a random seed).")
+@click.option("--minutes", type=click.FloatRange(0.1), help="How many minutes to run.")
 @click.option("--faults", type=click.IntRange(1), help=f"How many faults (default {DEFAULT_FAULTS}).")
 @click.option(
     "--engine",
-    type=click.Choice(list(ARENAS)),
-    default=Arena.engine,
+    type=click.Choice(list(TARGET_CLASSES)),
+    default=TortureTarget.engine,
     show_default=True,
     help="An Aurora cluster, a Multi-AZ RDS instance (postgres), or a DSQL cluster.",
 )
-@click.option("--disk", is_flag=True, help="On disk, where flushes take time; not in memory.")
-@click.option("--keep", is_flag=True, help="Keep the region's folder where something is wrong.")
+@click.option(
+    "--disk", is_flag=True, help="Keep the data on disk, where flushes take time, instead of in memory."
+)
+@click.option("--keep", is_flag=True, help="Keep the region's folder if a violation is found.")
 def torture_command(
     *, seed: int | None, minutes: float | None, faults: int | None, engine: str, disk: bool, keep: bool
 ) -> None:
-    """Break a cluster under load, again and again, and see that nothing that was acknowledged is lost.
+    """Inject faults into a cluster under load, and check that no acknowledged write is lost.
 
-    It writes through the cluster endpoint and reads from each instance. A reader that serves must have all writes
-    of more than ten seconds ago, and a cluster that is restored to a moment all writes until then, and no later ones.
-    It is also restored while it is stopped (DSQL: deleted), and Aurora MySQL is backtracked. An RDS instance and a DSQL
-    cluster get bulk loads, and are restored to the moment at which their backup makes a new base.
+    Clients write through the cluster endpoint and read from each instance. A serving reader must have all writes that
+    are more than ten seconds old. A point-in-time restore must have all writes up to its target, and no later ones.
+    The cluster is also restored while it is stopped (DSQL: deleted), and Aurora MySQL is backtracked. RDS instances
+    and DSQL clusters get bulk loads, and are restored to the time at which they take a new base backup.
 
-    It works on a region of its own in a temporary folder, and ends it; yours is not touched. The seed decides
-    what is broken and when. The exit code is 1 if something was lost, a reader was stale, or the cluster did not
-    come back.
+    The command uses a temporary region and doesn't touch yours. The seed determines the faults and their timing. The
+    exit code is 1 if a write was lost, a reader was stale or the cluster didn't recover.
     """
     seed = random.SystemRandom().randrange(1 << 30) if seed is None else seed
     faults = DEFAULT_FAULTS if faults is None and minutes is None else faults
@@ -311,30 +371,33 @@ def torture_command(
         console.print("Your own region runs too. It is not touched, but both share this machine.")
     with (
         console.status(f"seed {seed}: making a cluster") as status,
-        arena(ARENAS[engine], memory=not disk) as there,
+        running_target(TARGET_CLASSES[engine], memory=not disk) as target,
     ):
-        ends = time.monotonic() + 60 * minutes if minutes is not None else None
+        deadline = time.monotonic() + 60 * minutes if minutes is not None else None
 
-        def enough(verdict: Verdict) -> bool:
-            late = ends is not None and time.monotonic() > ends
-            return late or (faults is not None and verdict.faults.total() >= faults)
+        def should_stop(report: TortureReport) -> bool:
+            is_overdue = deadline is not None and time.monotonic() > deadline
+            return is_overdue or (faults is not None and report.faults.total() >= faults)
 
-        rounds = {0}
+        printed_rounds = {0}
 
-        def progress(verdict: Verdict) -> None:
-            far = (
-                f"seed {seed}: {verdict.faults.total()} faults, {verdict.writer_kills} took the writer, "
-                f"{verdict.acknowledged} writes judged"
+        def progress(report: TortureReport) -> None:
+            message = (
+                f"seed {seed}: {report.faults.total()} faults, {report.writer_kills} took the writer, "
+                f"{report.acknowledged} writes judged"
             )
-            status.update(far)
-            if not console.is_terminal and (number := verdict.faults.total() // ROUND) not in rounds:
-                rounds.add(number)
-                console.print(far)  # into a file, a line a round
+            status.update(message)
+            if (
+                not console.is_terminal
+                and (round_number := report.faults.total() // FAULTS_PER_ROUND) not in printed_rounds
+            ):
+                printed_rounds.add(round_number)
+                console.print(message)  # one line per round when output is redirected
 
-        upgrades = Upgrades(there, seed) if engine == Arena.engine else None
-        verdict = Play(there, seed, enough, progress, upgrades=upgrades, restores=True).go()
-        there.kept = keep and bool(verdict.violations)
-        if there.kept:
-            console.print(f"The region's files stay in {there.home.folder}.")
-    click.echo(verdict.text(seed))
-    sys.exit(1 if verdict.violations else 0)
+        upgrades = UpgradeInjector(target, seed) if engine == TortureTarget.engine else None
+        report = TortureRun(target, seed, should_stop, progress, upgrades=upgrades, check_restores=True).run()
+        target.keep_files = keep and bool(report.violations)
+        if target.keep_files:
+            console.print(f"The region's files stay in {target.home.folder}.")
+    click.echo(report.format_summary(seed))
+    sys.exit(1 if report.violations else 0)

@@ -1,4 +1,7 @@
-"""An Aurora DSQL cluster under `aurora-lab torture`. It can't be stopped, so it is restored after its deletion."""
+"""The torture target, workload and restore check for Aurora DSQL.
+
+A DSQL cluster can't be stopped, so it is deleted and then restored.
+"""
 
 from __future__ import annotations
 
@@ -7,134 +10,148 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.cli.torture.clients import Clients
-from aurora_lab.cli.torture.region import CLUSTER, UNANSWERED
-from aurora_lab.cli.torture.restores import GONE, Restore, already
-from aurora_lab.cli.torture.single_primary import RETENTION_DAYS, SinglePrimaryArena
+from aurora_lab.cli.torture.clients import Workload
+from aurora_lab.cli.torture.restores import NOT_FOUND, RestoreCheck, ignore_error_code
+from aurora_lab.cli.torture.single_primary import RETENTION_DAYS, SinglePrimaryTarget
+from aurora_lab.cli.torture.target import CLUSTER_NAME, TRANSIENT_ERRORS
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.dsql.documents import MASTER_USER, server_resource_id
 from aurora_lab.emulator.runtime import processes
-from aurora_lab.testing.own_region import aws
-from aurora_lab.testing.pulse import Session
+from aurora_lab.testing.temporary_region import aws_client
+from aurora_lab.testing.write_probe import ProbeSession
 
 
-class DsqlArena(SinglePrimaryArena):
-    """One server behind the region's relay."""
+class DsqlTarget(SinglePrimaryTarget):
+    """A DSQL cluster, which is one server behind the region's relay."""
 
     engine = "dsql"
-    faults = ("writer", "writer", "region", "machine", "power")
-    stopped = "deleted"
+    fault_kinds = ("writer", "writer", "region", "machine", "power")
+    stopped_label = "deleted"
     identifier = ""
 
     @property
     def dsql(self) -> Any:
-        return aws(self.home, "dsql")
+        return aws_client(self.home, "dsql")
 
-    def make(self) -> None:
-        made = self.dsql.create_cluster(deletionProtectionEnabled=False, recoveryPeriodInDays=RETENTION_DAYS)
-        self.identifier = made["identifier"]
-        self.wait()
+    def provision(self) -> None:
+        response = self.dsql.create_cluster(
+            deletionProtectionEnabled=False, recoveryPeriodInDays=RETENTION_DAYS
+        )
+        self.identifier = response["identifier"]
+        self.wait_until_healthy()
 
     @property
     def backup_folder(self) -> Path:
         return self.home.bucket / "dsql-backups" / server_resource_id(self.identifier)
 
     def status(self) -> dict[str, Any]:
-        (shown,) = (item for item in client.region_status(self.home)["dsql"] if item["id"] == self.identifier)
-        return {**shown, "instances": [{**shown, "id": CLUSTER}], "reader_endpoint": None, "volume": None}
+        (entry,) = (item for item in client.region_status(self.home)["dsql"] if item["id"] == self.identifier)
+        return {
+            **entry,
+            "instances": [{**entry, "id": CLUSTER_NAME}],
+            "reader_endpoint": None,
+            "volume": None,
+        }
 
-    def roles(self) -> tuple[str, list[str]]:
-        return CLUSTER, []
+    def writer_and_readers(self) -> tuple[str, list[str]]:
+        return CLUSTER_NAME, []
 
-    def is_well(self) -> bool:
+    def is_healthy(self) -> bool:
         with contextlib.suppress(client.RegionError):
-            return self.status()["status"] == "ACTIVE" and bool(self.processes(CLUSTER))
+            return self.status()["status"] == "ACTIVE" and bool(self.server_processes(CLUSTER_NAME))
         return False
 
     def server_ports(self) -> dict[str, int]:
         for _, data in list(processes.find_postmasters(self.home.data.resolve())):
-            if data.name == server_resource_id(self.identifier) and (found := processes.read_pid_file(data)):
-                return {CLUSTER: found.port}
+            if data.name == server_resource_id(self.identifier) and (
+                pid_file := processes.read_pid_file(data)
+            ):
+                return {CLUSTER_NAME: pid_file.port}
         return {}
 
-    def hit(self, kind: str, name: str, action: str) -> bool:  # noqa: ARG002 - its only fault of a server
+    def apply_fault(self, kind: str, name: str, action: str) -> bool:  # noqa: ARG002 - a kill is the only server fault
         return self.kill_server(name)
 
     def connect(self, host: str = "", **options: Any) -> Any:
-        token = self.dsql.generate_db_connect_admin_auth_token(host, self.info.region)
+        token = self.dsql.generate_db_connect_admin_auth_token(host, self.region_info.region)
         return super().connect(host, user=MASTER_USER, password=token, **options)
 
     def stop_source(self) -> None:
         self.dsql.delete_cluster(identifier=self.identifier)
 
-        def deleted() -> bool:
-            with contextlib.suppress(*UNANSWERED):
-                return bool(self.describe()["status"] == "DELETED")
+        def is_deleted() -> bool:
+            with contextlib.suppress(*TRANSIENT_ERRORS):
+                return bool(self.describe_cluster()["status"] == "DELETED")
             return False
 
-        self.until(deleted, "the cluster is deleted")
+        self.wait_for(is_deleted, "the cluster is deleted")
 
     def start_source(self) -> None:
-        self.make()
+        self.provision()
 
-    def describe(self) -> dict[str, Any]:
+    def describe_cluster(self) -> dict[str, Any]:
         return dict(self.dsql.get_cluster(identifier=self.identifier, includeDeleted=True))
 
-    def earliest_restorable(self) -> datetime | None:
-        earliest: datetime | None = self.describe()["recoveryDetails"].get("earliestRecoverableTime")
+    def earliest_restorable_time(self) -> datetime | None:
+        earliest: datetime | None = self.describe_cluster()["recoveryDetails"].get("earliestRecoverableTime")
         return earliest
 
-    def latest_of_stopped(self) -> datetime:
-        deleted: datetime = self.describe()["deletionTime"]
-        return deleted
+    def stopped_recovery_target(self) -> datetime:
+        deletion_time: datetime = self.describe_cluster()["deletionTime"]
+        return deletion_time
 
 
-class DsqlClients(Clients):
+class DsqlWorkload(Workload):
     """Sessions through the relay, which offers neither PostgreSQL's settings nor its WAL functions."""
 
-    whoami = f"SELECT '{CLUSTER}'"
+    instance_name_query = f"SELECT '{CLUSTER_NAME}'"
 
     def _connect(self, host: str) -> Any:
-        self.history.now()
-        return contextlib.closing(self._arena.connect(host))
+        self.history.advance_clock()
+        return contextlib.closing(self._target.connect(host))
 
-    def _write(self, host: str) -> Session:
+    def _write_session(self, host: str) -> ProbeSession:
         with self._connect(host) as connection:
             while True:
-                number, newest = self.history.send()
+                number, newest_timeline = self.history.begin_write()
                 connection.execute(f"INSERT INTO {self._table} VALUES ({number})")
-                self.history.acknowledge(number, CLUSTER, "1", newest)
+                self.history.acknowledge(number, CLUSTER_NAME, "1", newest_timeline)
                 yield
 
 
-class DsqlRestore(Restore):
+class DsqlRestoreCheck(RestoreCheck):
     """A restore to a new DSQL cluster."""
 
-    snapshots = False
-    _arena: DsqlArena
+    supports_snapshots = False
+    _target: DsqlTarget
     _identifier = ""
 
-    def _restore_to(self, moment: datetime | None) -> None:
-        assert moment is not None, "DSQL has no restore to the latest moment"
-        # A timestamp would lose its fraction of a second on the way.
-        target = {"timespec": {"seconds": int(moment.timestamp()), "nanoseconds": moment.microsecond * 1000}}
-        made = self._arena.dsql.create_cluster(
+    def _request_restore(self, restore_time: datetime | None) -> None:
+        assert restore_time is not None, "DSQL has no restore to the latest moment"
+        # A timestamp parameter would lose its fractional seconds.
+        target = {
+            "timespec": {
+                "seconds": int(restore_time.timestamp()),
+                "nanoseconds": restore_time.microsecond * 1000,
+            }
+        }
+        response = self._target.dsql.create_cluster(
             deletionProtectionEnabled=False,
             recoveryPeriodInDays=0,
             clientToken=self._name,
-            source={"pointInTime": {"sourceClusterIdentifier": self._arena.identifier, "target": target}},
+            source={"pointInTime": {"sourceClusterIdentifier": self._target.identifier, "target": target}},
         )
-        self._identifier = made["identifier"]
+        self._identifier = response["identifier"]
 
     def _add_instance(self) -> None:
-        """DSQL has none."""
+        """Do nothing, because DSQL has no instances."""
 
-    def _describe(self) -> tuple[str, str]:
-        made = self._arena.dsql.get_cluster(identifier=self._identifier)
-        return made["status"].lower(), made["endpoint"]
+    def _describe_copy(self) -> tuple[str, str]:
+        response = self._target.dsql.get_cluster(identifier=self._identifier)
+        return response["status"].lower(), response["endpoint"]
 
-    def _delete(self) -> None:
-        with already(GONE):
-            if self._describe()[0] != "deleting":
-                self._arena.dsql.delete_cluster(identifier=self._identifier)
+    def _delete_copy(self) -> None:
+        with ignore_error_code(NOT_FOUND):
+            if self._describe_copy()[0] != "deleting":
+                self._target.dsql.delete_cluster(identifier=self._identifier)
             raise OSError("it is being deleted")

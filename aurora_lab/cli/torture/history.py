@@ -1,18 +1,17 @@
-"""The record of the clients of `aurora-lab torture`. In the end, all of this must be true:
+"""Records the operations of the torture clients and checks these invariants:
 
-no acknowledged write is missing
-no write appears twice
-nothing appears that was never sent
-in one session on a server, rows never disappear
-a reader that serves isn't stale: ten seconds after its writer is back, it has each write that was acknowledged more
-    than ten seconds ago
-in one timeline of the log, only one instance acknowledges
-no timeline acknowledges a write that was sent after a later timeline had acknowledged one
-writes never fail for longer than a minute, and not at the end either
-a cluster that was restored to a moment has each write that was acknowledged before, and none that was sent after it
+- No acknowledged write is missing.
+- No write appears twice.
+- No row appears that was never sent.
+- Within one session on a server, rows never disappear.
+- A serving reader isn't stale: ten seconds after its writer has recovered, it has every write that was acknowledged
+  more than ten seconds ago.
+- Only one instance acknowledges writes on each WAL timeline.
+- No timeline acknowledges a write that was sent after a later timeline had acknowledged one.
+- Writes never fail for longer than a minute, including at the end.
+- A point-in-time restore has every write acknowledged before its target, and none sent after it.
 
-All limits are for a quiet machine: while others want the processors, too, a second counts less. What is said about a
-violation is in real seconds.
+The limits are for an idle machine, and are stretched by the load factor. Violations are reported in real seconds.
 """
 
 from __future__ import annotations
@@ -28,55 +27,54 @@ from typing import NamedTuple
 
 from aurora_lab.emulator.runtime.timeouts import load_factor
 
-CLOSED_SECONDS = 60.0
-STALE_SECONDS = 10.0
-AWAY_SECONDS = 2.0
-"""Without an acknowledgment for as long, the writer counts as away."""
-GLANCE_SECONDS = 1.0
-"""The time for which one look says how busy the machine was."""
+MAX_DOWNTIME_SECONDS = 60.0
+MAX_STALENESS_SECONDS = 10.0
+OUTAGE_SECONDS = 2.0
+"""After this long without an acknowledgment, the writer counts as down."""
+LOAD_SAMPLE_SECONDS = 1.0
+"""The longest time to which one sample of the load factor is applied."""
 
 
-class Seconds(NamedTuple):
-    """A duration, or the time since some beginning."""
+class Duration(NamedTuple):
+    """A duration or a timestamp, in both load-adjusted and real seconds."""
 
-    counted: float = 0.0
-    """As on a quiet machine."""
+    adjusted: float = 0.0
+    """The equivalent seconds on an idle machine."""
     real: float = 0.0
 
-    def longest(self, other: Seconds) -> Seconds:
-        """The most of each; on a busy machine, not always of the same duration."""
-        return Seconds(max(self.counted, other.counted), max(self.real, other.real))
+    def fieldwise_max(self, other: Duration) -> Duration:
+        """Return the maximum of each field. On a busy machine, the two may come from different durations."""
+        return Duration(max(self.adjusted, other.adjusted), max(self.real, other.real))
 
 
 @dataclass(frozen=True, slots=True)
-class Sight:
-    """The rows that a server showed: each number up to `newest`, but for `gaps`."""
+class VisibleRows:
+    """The rows that a server returned: every number up to `newest`, except for `gaps`."""
 
     newest: int = 0
     gaps: frozenset[int] = frozenset()
 
     @classmethod
-    def of(cls, rows: Iterable[tuple[int, int]]) -> Sight:
-        """From the rows after which or before which one is missing, each with the row before it."""
+    def from_boundaries(cls, rows: Iterable[tuple[int, int]]) -> VisibleRows:
+        """Build the set from (previous, number) pairs for each row after a gap and for the last row."""
         newest = 0
         gaps: set[int] = set()
-        for before, number in rows:
+        for previous, number in rows:
             newest = max(newest, number)
-            gaps.update(range(before + 1, number))
+            gaps.update(range(previous + 1, number))
         return cls(newest, frozenset(gaps))
 
-    def has(self, number: int) -> bool:
+    def contains(self, number: int) -> bool:
         return number <= self.newest and number not in self.gaps
 
-    def lacks(self, newest: int) -> Iterator[int]:
-        """The missing numbers up to `newest`."""
+    def missing_up_to(self, newest: int) -> Iterator[int]:
         yield from (number for number in self.gaps if number <= newest)
         yield from range(self.newest + 1, newest + 1)
 
 
 @dataclass(frozen=True, slots=True)
-class Moment:
-    """A moment, and how many writes had been acknowledged and sent until then."""
+class HistoryPoint:
+    """A point in time, with the number of writes that had been acknowledged and sent by then."""
 
     at: datetime
     acknowledged: int
@@ -85,169 +83,190 @@ class Moment:
 
 @dataclass
 class History:
-    """What clients sent, and the answers that they got. Safe to share between threads."""
+    """A thread-safe record of the clients' writes, acknowledgments and reads."""
 
     sent: int = 0
-    """The newest number that was sent; each from 1 was."""
-    acknowledged: dict[int, Seconds] = field(default_factory=dict)
-    """When each write was acknowledged, in this order."""
+    """The highest number that was sent. Numbers are consecutive from 1."""
+    acknowledged: dict[int, Duration] = field(default_factory=dict)
+    """The time of each write's acknowledgment, in chronological order."""
     writers: dict[str, set[str]] = field(default_factory=dict)
-    """The instances that acknowledged, by timeline: the version's number, and eight hexadecimal digits."""
-    shown: set[int] = field(default_factory=set)
-    """The newest rows that servers showed."""
-    reads: Counter[str] = field(default_factory=Counter)
-    """How often each instance was read."""
-    latest: dict[str, Sight] = field(default_factory=dict)
-    """What each instance showed last."""
-    noticed: list[str] = field(default_factory=list)
-    """Violations that were found right away."""
-    stale: dict[str, tuple[float, int]] = field(default_factory=dict)
-    """The readers that were stale: by how many seconds at most, and how many writes they lacked then."""
-    _closed: Seconds = field(default_factory=Seconds)
+    """The instances that acknowledged writes, by timeline (the server version followed by eight hex digits)."""
+    newest_rows_seen: set[int] = field(default_factory=set)
+    """The highest row number of each read."""
+    read_counts: Counter[str] = field(default_factory=Counter)
+    """The number of reads from each instance."""
+    last_visible: dict[str, VisibleRows] = field(default_factory=dict)
+    """The result of the latest read from each instance."""
+    early_violations: list[str] = field(default_factory=list)
+    """Violations that were detected while the clients ran."""
+    stale_readers: dict[str, tuple[float, int]] = field(default_factory=dict)
+    """Each stale reader's greatest staleness in seconds, and the number of writes that it lacked then."""
+    _longest_downtime: Duration = field(default_factory=Duration)
     """The longest time between two acknowledgments."""
-    _last: float = 0.0
-    """When the newest acknowledgment came."""
-    _heard: float = field(init=False)
-    """The same, in real seconds."""
-    _back: float = 0.0
-    """When the writer was back after it had been away."""
-    _ended: Seconds | None = None
-    """What `closed` was when the clients ended."""
-    _seconds: float = 0.0
-    _looked: float = field(init=False)
+    _last_ack: float = 0.0
+    """The load-adjusted time of the latest acknowledgment."""
+    _last_ack_real: float = field(init=False)
+    """The real time of the latest acknowledgment."""
+    _recovered_at: float = 0.0
+    """The load-adjusted time at which the latest outage ended."""
+    _final_downtime: Duration | None = None
+    """The value of `longest_downtime` when the clients stopped."""
+    _adjusted_clock: float = 0.0
+    _real_clock: float = field(init=False)
     _lock: threading.RLock = field(default_factory=threading.RLock)
 
     def __post_init__(self) -> None:
-        self._looked = self._heard = monotonic()
+        self._real_clock = self._last_ack_real = monotonic()
 
-    def now(self) -> float:
-        """The seconds since the beginning. Called often, it knows how busy the machine was."""
+    def advance_clock(self) -> float:
+        """Return the load-adjusted seconds since the start. Frequent calls track the load more accurately."""
         with self._lock:
             now = monotonic()
-            passed, self._looked = now - self._looked, now
-            seen = min(passed, GLANCE_SECONDS)
-            self._seconds += seen / load_factor() + passed - seen
-            return self._seconds
+            elapsed, self._real_clock = now - self._real_clock, now
+            sampled = min(elapsed, LOAD_SAMPLE_SECONDS)
+            self._adjusted_clock += sampled / load_factor() + elapsed - sampled
+            return self._adjusted_clock
 
-    def end(self) -> None:
-        """Nobody writes from now on."""
-        self._ended = self.closed
+    def mark_end(self) -> None:
+        """Stop measuring downtime, because the clients stop writing."""
+        self._final_downtime = self.longest_downtime
 
     @property
-    def closed(self) -> Seconds:
-        """The longest time without an acknowledgment, up to the end."""
+    def longest_downtime(self) -> Duration:
+        """The longest time without an acknowledgment, up to now or to `mark_end`."""
         with self._lock:
-            now = self.now()
-            return self._ended or self._closed.longest(Seconds(now - self._last, self._looked - self._heard))
+            now = self.advance_clock()
+            return self._final_downtime or self._longest_downtime.fieldwise_max(
+                Duration(now - self._last_ack, self._real_clock - self._last_ack_real)
+            )
 
-    def send(self) -> tuple[int, str]:
-        """A number for a new write, and the newest timeline that has acknowledged one so far."""
+    def begin_write(self) -> tuple[int, str]:
+        """Return the number for a new write, and the newest timeline that has acknowledged a write so far."""
         with self._lock:
-            self.now()
+            self.advance_clock()
             self.sent += 1
             return self.sent, max(self.writers, default="")
 
-    def acknowledge(self, number: int, writer: str, timeline: str, newest: str) -> None:
-        """Record an acknowledgment. `newest` is the timeline from `send`."""
+    def acknowledge(self, number: int, writer: str, timeline: str, newest_timeline: str) -> None:
+        """Record an acknowledgment. `newest_timeline` is the value that `begin_write` returned."""
         with self._lock:
-            now = self.now()
-            if now - self._last > AWAY_SECONDS:
-                self._back = now
-            self._closed = self.closed
-            self._last, self._heard = now, self._looked
-            self.acknowledged[number] = Seconds(now, self._looked)
+            now = self.advance_clock()
+            if now - self._last_ack > OUTAGE_SECONDS:
+                self._recovered_at = now
+            self._longest_downtime = self.longest_downtime
+            self._last_ack, self._last_ack_real = now, self._real_clock
+            self.acknowledged[number] = Duration(now, self._real_clock)
             self.writers.setdefault(timeline, set()).add(writer)
-            if timeline < newest:
-                self.noticed.append(
-                    f"{writer} acknowledged {number} in timeline {timeline}, sent after {newest} had begun"
+            if timeline < newest_timeline:
+                self.early_violations.append(
+                    f"{writer} acknowledged {number} in timeline {timeline}, sent after {newest_timeline} had begun"
                 )
 
-    def show(self, server: str, asked: float, seen: Sight, before: Sight) -> tuple[float, int]:
-        """Record what a server answered to a question of the moment `asked`. `before`: what the session saw last.
+    def record_read(
+        self, server: str, started_at: float, visible: VisibleRows, previous: VisibleRows
+    ) -> tuple[float, int]:
+        """Record a read that began at `started_at`. `previous` is the result of the session's previous read.
 
-        If it is stale, returns how many real seconds ago the oldest write that it lacks was acknowledged, and how many
-        it lacks; see `blame`.
+        For a stale read, return the age in real seconds of the oldest missing write, and the number of missing
+        writes. Otherwise return zeros. See `record_stale_reader`.
         """
         with self._lock:
-            self.reads[server] += 1
-            self.shown.add(seen.newest)
-            self.latest[server] = seen
-            if gone := [number for number in seen.lacks(before.newest) if before.has(number)]:
-                self.noticed.append(f"on {server} {len(gone)} rows disappeared, such as {min(gone)}")
-            if asked - self._back < STALE_SECONDS or asked - self._last > AWAY_SECONDS:
+            self.read_counts[server] += 1
+            self.newest_rows_seen.add(visible.newest)
+            self.last_visible[server] = visible
+            if disappeared := [
+                number for number in visible.missing_up_to(previous.newest) if previous.contains(number)
+            ]:
+                self.early_violations.append(
+                    f"on {server} {len(disappeared)} rows disappeared, such as {min(disappeared)}"
+                )
+            if (
+                started_at - self._recovered_at < MAX_STALENESS_SECONDS
+                or started_at - self._last_ack > OUTAGE_SECONDS
+            ):
                 return 0.0, 0
-            lacks = [self.acknowledged[n] for n in seen.lacks(self.sent) if n in self.acknowledged]
-            oldest = min(lacks, default=Seconds(asked))
-            if oldest.counted >= asked - STALE_SECONDS:
+            missing = [
+                self.acknowledged[n] for n in visible.missing_up_to(self.sent) if n in self.acknowledged
+            ]
+            oldest = min(missing, default=Duration(started_at))
+            if oldest.adjusted >= started_at - MAX_STALENESS_SECONDS:
                 return 0.0, 0
-            return self._looked - oldest.real, len(lacks)
+            return self._real_clock - oldest.real, len(missing)
 
-    def behind(self, servers: Iterable[str], moment: Moment) -> dict[str, int]:
-        """How many of the writes acknowledged until a moment each server did not show last, if any."""
+    def count_missing_writes(self, servers: Iterable[str], point: HistoryPoint) -> dict[str, int]:
+        """Count the writes acknowledged by `point` that each server's latest read lacked. Omit zeros."""
         with self._lock:
-            told = [*islice(self.acknowledged, moment.acknowledged)]
-            shown = {server: self.latest.get(server, Sight()) for server in servers}
-        lacks = {server: sum(not seen.has(number) for number in told) for server, seen in shown.items()}
-        return {server: count for server, count in lacks.items() if count}
+            acknowledged = [*islice(self.acknowledged, point.acknowledged)]
+            visible_by_server = {server: self.last_visible.get(server, VisibleRows()) for server in servers}
+        missing = {
+            server: sum(not visible.contains(number) for number in acknowledged)
+            for server, visible in visible_by_server.items()
+        }
+        return {server: count for server, count in missing.items() if count}
 
-    def blame(self, reader: str, seconds: float, writes: int) -> None:
-        """Record that a reader that serves was stale."""
+    def record_stale_reader(self, reader: str, seconds: float, writes: int) -> None:
+        """Record that a serving reader was stale."""
         with self._lock:
-            self.stale[reader] = max(self.stale.get(reader, (0.0, 0)), (seconds, writes))
+            self.stale_readers[reader] = max(self.stale_readers.get(reader, (0.0, 0)), (seconds, writes))
 
-    def moment(self) -> Moment:
-        """The present moment."""
+    def current_point(self) -> HistoryPoint:
         with self._lock:
-            return Moment(datetime.now(UTC), len(self.acknowledged), self.sent)
+            return HistoryPoint(datetime.now(UTC), len(self.acknowledged), self.sent)
 
-    def moment_before(self, at: datetime) -> Moment:
-        """A past moment, with the writes that were certainly acknowledged by then."""
+    def point_at(self, at: datetime) -> HistoryPoint:
+        """Return the point for a past time, counting only the writes that were certainly acknowledged by then."""
         with self._lock:
             # The wall clock is read last, so that any delay in between counts fewer writes.
-            then = monotonic() - (datetime.now(UTC) - at).total_seconds()
-            return Moment(at, sum(each.real < then for each in self.acknowledged.values()), self.sent)
+            cutoff = monotonic() - (datetime.now(UTC) - at).total_seconds()
+            return HistoryPoint(
+                at, sum(ack_time.real < cutoff for ack_time in self.acknowledged.values()), self.sent
+            )
 
-    def violations(self, rows: Sequence[int]) -> list[str]:
-        """All violations, given the table's final rows."""
-        there = set(rows)
-        found = list(self.noticed)
-        if missing := self.acknowledged.keys() - there:
-            found.append(f"{len(missing)} acknowledged writes are missing, such as {min(missing)}")
-        else:  # No reader has what is lost.
-            found += [
+    def find_violations(self, rows: Sequence[int]) -> list[str]:
+        """Return all violations, given the table's final rows."""
+        present = set(rows)
+        violations = list(self.early_violations)
+        if missing := self.acknowledged.keys() - present:
+            violations.append(f"{len(missing)} acknowledged writes are missing, such as {min(missing)}")
+        else:  # Lost writes would make every reader look stale.
+            violations += [
                 f"{reader} was stale: it served without {writes} writes, acknowledged up to {seconds:.0f} s before"
-                for reader, (seconds, writes) in self.stale.items()
+                for reader, (seconds, writes) in self.stale_readers.items()
             ]
-        found += self._impossible(rows)
+        violations += self._find_invalid_rows(rows)
         for timeline, names in self.writers.items():
             if len(names) > 1:
-                found.append(f"in timeline {timeline} {', '.join(sorted(names))} acknowledged")
-        if self.closed.counted > CLOSED_SECONDS:
-            found.append(f"for {self.closed.real:.0f} s nobody could write")
-        return found
+                violations.append(f"in timeline {timeline} {', '.join(sorted(names))} acknowledged")
+        if self.longest_downtime.adjusted > MAX_DOWNTIME_SECONDS:
+            violations.append(f"for {self.longest_downtime.real:.0f} s nobody could write")
+        return violations
 
-    def violations_of_restored(self, rows: Sequence[int], since: Moment, until: Moment) -> list[str]:
-        """What is wrong with a restored cluster's rows. Its moment lies between two, which may be the same."""
-        there = set(rows)
-        found = self._impossible(rows)
-        if missing := set(islice(self.acknowledged, since.acknowledged)) - there:
-            found.append(f"{len(missing)} writes acknowledged before are missing, such as {min(missing)}")
-        if later := [number for number in there if until.sent < number <= self.sent]:
-            found.append(f"{len(later)} writes are there that were sent after it, such as {min(later)}")
-        return found
+    def find_restore_violations(
+        self, rows: Sequence[int], since: HistoryPoint, until: HistoryPoint
+    ) -> list[str]:
+        """Return the violations in a copy that was restored to a point from `since` to `until`."""
+        present = set(rows)
+        violations = self._find_invalid_rows(rows)
+        if missing := set(islice(self.acknowledged, since.acknowledged)) - present:
+            violations.append(
+                f"{len(missing)} writes acknowledged before are missing, such as {min(missing)}"
+            )
+        if later := [number for number in present if until.sent < number <= self.sent]:
+            violations.append(f"{len(later)} writes are there that were sent after it, such as {min(later)}")
+        return violations
 
-    def _impossible(self, rows: Sequence[int]) -> list[str]:
-        there, found = set(rows), []
-        if len(rows) != len(there):
-            found.append(f"{len(rows) - len(there)} writes appear twice")
-        if invented := [number for number in there if not 0 < number <= self.sent]:
-            found.append(f"{len(invented)} rows were never written, such as {min(invented)}")
-        return found
+    def _find_invalid_rows(self, rows: Sequence[int]) -> list[str]:
+        present, violations = set(rows), []
+        if len(rows) != len(present):
+            violations.append(f"{len(rows) - len(present)} writes appear twice")
+        if never_sent := [number for number in present if not 0 < number <= self.sent]:
+            violations.append(f"{len(never_sent)} rows were never written, such as {min(never_sent)}")
+        return violations
 
-    def vanished(self, rows: Sequence[int]) -> int:
-        """How many rows a reader showed that were never acknowledged, and are gone in the end.
+    def count_vanished_rows(self, rows: Sequence[int]) -> int:
+        """Return the number of unacknowledged rows that a reader returned and that are gone in the end.
 
-        The lab doesn't promise otherwise: on Aurora, a reader shows nothing beyond the VDL (FACTS 2.38), while a
-        PostgreSQL standby shows everything it has received, even before a write quorum has it.
+        These aren't violations. On Aurora, a reader shows nothing beyond the VDL (FACTS 2.38), but a PostgreSQL
+        standby shows everything that it has received, even before a write quorum has it.
         """
-        return len(self.shown - {0} - set(rows) - self.acknowledged.keys())
+        return len(self.newest_rows_seen - {0} - set(rows) - self.acknowledged.keys())

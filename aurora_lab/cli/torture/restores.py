@@ -1,7 +1,7 @@
-"""Restores of the cluster that `aurora-lab torture` breaks, while everything else goes on.
+"""Restores the torture target during faults, and checks the restored copy.
 
-Each makes a cluster of what the tortured one had at a moment, reads it, and deletes it. Nobody expects it to be ready
-while faults go on: it has to be soon after the last one.
+Each check restores the target to a point in time, reads the copy and deletes it. The copy needn't become available
+while faults continue, but it must soon after the last one.
 """
 
 from __future__ import annotations
@@ -15,215 +15,215 @@ from typing import TypeVar
 
 from botocore.exceptions import ClientError
 
-from aurora_lab.cli.torture.history import History, Moment
-from aurora_lab.cli.torture.region import CLASS, CLUSTER, UNANSWERED, Arena
+from aurora_lab.cli.torture.history import History, HistoryPoint
+from aurora_lab.cli.torture.target import CLUSTER_NAME, INSTANCE_CLASS, TRANSIENT_ERRORS, TortureTarget
 
 T = TypeVar("T")
 
-MOMENT, SNAPSHOT = "moment", "snapshot"
-NEW_BASE = "moment before a new base"
-STOPPED = "stopped source"
-EACH = 4
-"""One in this many rounds has a restore to a moment; the second round has one from a snapshot."""
-CHANCE = 0.2
+POINT_IN_TIME, SNAPSHOT = "moment", "snapshot"
+BEFORE_NEW_BASE = "moment before a new base"
+STOPPED_SOURCE = "stopped source"
+ROUNDS_PER_RESTORE = 4
+"""One in this many rounds has a point-in-time restore. The second round restores a snapshot."""
+START_PROBABILITY = 0.2
 """The probability that a restore begins after a fault."""
-MOMENT_SECONDS = 0.2
-"""The longest time between two of the moments from which one is chosen."""
-ASK_SECONDS = 0.3
-MADE, GONE = "AlreadyExists", "NotFound"
-"""In the code of an error: an earlier request arrived, though its answer did not."""
-FAILED = frozenset({"failed", "incompatible-restore"})
+MAX_SAMPLE_INTERVAL_SECONDS = 0.2
+"""The longest time between two candidates for the recovery target."""
+RETRY_DELAY_SECONDS = 0.3
+ALREADY_EXISTS, NOT_FOUND = "AlreadyExists", "NotFound"
+"""Parts of the error codes which show that an earlier request succeeded, though its response was lost."""
+FAILED_STATUSES = frozenset({"failed", "incompatible-restore"})
 
 
-def kind_of_restore(number: int, snapshots: bool = True) -> str | None:
-    """What the restore of a round is made of; None if the round has none."""
-    if number == EACH // 2:
-        return SNAPSHOT if snapshots else MOMENT
-    return MOMENT if number % EACH == 1 else None
+def restore_kind_for_round(round_number: int, supports_snapshots: bool = True) -> str | None:
+    """Return the kind of restore for a round, or None if the round has none."""
+    if round_number == ROUNDS_PER_RESTORE // 2:
+        return SNAPSHOT if supports_snapshots else POINT_IN_TIME
+    return POINT_IN_TIME if round_number % ROUNDS_PER_RESTORE == 1 else None
 
 
 class RestoreError(Exception):
-    """What is wrong with a restore."""
+    """A restore has failed."""
 
 
-class Restore:
-    """One restore, in a thread of its own. It begins with `perhaps`, or at the latest with `finish`.
+class RestoreCheck:
+    """Runs and checks one restore in a background thread. It starts at `maybe_start`, or at `finish` at the latest.
 
-    This one restores an Aurora cluster; subclasses replace the methods that call the API.
+    This class restores an Aurora cluster. Subclasses override the methods that call the API.
     """
 
-    snapshots = True
-    """Whether the source has any."""
+    supports_snapshots = True
 
-    def __init__(self, arena: Arena, history: History, table: str, seed: str, kind: str) -> None:
-        self._arena, self._history, self._table = arena, history, table
-        self._name = f"restored-{table.replace('_', '-')}{'-base' if kind == NEW_BASE else ''}"
+    def __init__(self, target: TortureTarget, history: History, table: str, seed: str, kind: str) -> None:
+        self._target, self._history, self._table = target, history, table
+        self._name = f"restored-{table.replace('_', '-')}{'-base' if kind == BEFORE_NEW_BASE else ''}"
         self._kind = kind
-        # The thread has its own, so that the seed decides when it begins.
-        self._random, self._chance = random.Random(seed), random.Random(f"{seed} begins")
-        self._begun, self._over = threading.Event(), threading.Event()
-        self._moments = [history.moment()]
-        self._state: Hashable = None
-        self._trouble = ""
-        self.title = f"from a {arena.stopped} source" if kind == STOPPED else f"from a {kind}"
-        self._found = ["it was given up"]
-        """What is wrong; until something else is known, that nothing is."""
+        # The thread has a separate generator, so that the seed alone determines when the restore starts.
+        self._random, self._start_rng = random.Random(seed), random.Random(f"{seed} begins")
+        self._started, self._cancelled = threading.Event(), threading.Event()
+        self._candidate_points = [history.current_point()]
+        self._last_status: Hashable = None
+        self._last_error = ""
+        self.title = f"from a {target.stopped_label} source" if kind == STOPPED_SOURCE else f"from a {kind}"
+        self._violations = ["it was given up"]
+        """The initial value is reported if the thread ends without a result."""
         self._thread = threading.Thread(target=self._run, daemon=True)
         self._thread.start()
 
-    def perhaps(self) -> None:
-        """Begin with probability CHANCE."""
-        if self._chance.random() < CHANCE:
-            self._begun.set()
+    def maybe_start(self) -> None:
+        """Start the restore with probability `START_PROBABILITY`."""
+        if self._start_rng.random() < START_PROBABILITY:
+            self._started.set()
 
     def finish(self) -> list[str]:
-        """Wait until it is done, and its cluster is deleted; returns what is wrong."""
-        self._begun.set()
+        """Wait until the copy has been checked and deleted, and return the violations."""
+        self._started.set()
         try:
-            self._arena.until(lambda: not self._thread.is_alive(), "it ends")
+            self._target.wait_for(lambda: not self._thread.is_alive(), "it ends")
         except TimeoutError as error:
-            self._found = [f"{error} ({self._state}); {self._trouble}"]
-        self._over.set()
-        return [f"restored {self.title}: {each}" for each in self._found]
+            self._violations = [f"{error} ({self._last_status}); {self._last_error}"]
+        self._cancelled.set()
+        return [f"restored {self.title}: {violation}" for violation in self._violations]
 
     def _run(self) -> None:
-        while not self._begun.wait(self._random.uniform(0.0, MOMENT_SECONDS)):
-            self._moments.append(self._history.moment())
+        while not self._started.wait(self._random.uniform(0.0, MAX_SAMPLE_INTERVAL_SECONDS)):
+            self._candidate_points.append(self._history.current_point())
         try:
-            begin = {SNAPSHOT: self._from_snapshot, STOPPED: self._from_stopped}.get(
-                self._kind, self._to_moment
-            )
-            since, until = begin()
-            self._insist(self._add_instance)
-            rows = self._insist(self._read)
-            self._insist(self._delete)
-            self._found = self._history.violations_of_restored(rows, since, until)
+            restore = {
+                SNAPSHOT: self._snapshot_and_restore,
+                STOPPED_SOURCE: self._restore_stopped_source,
+            }.get(self._kind, self._restore_point_in_time)
+            since, until = restore()
+            self._retry(self._add_instance)
+            rows = self._retry(self._read_restored_rows)
+            self._retry(self._delete_copy)
+            self._violations = self._history.find_restore_violations(rows, since, until)
         except RestoreError as error:
-            self._found = [str(error)]
+            self._violations = [str(error)]
 
-    def _insist(self, action: Callable[[], T]) -> T:
-        """Repeat an action until the region, or the cluster, can do it. Raises RestoreError."""
-        while not self._over.is_set():
+    def _retry(self, action: Callable[[], T]) -> T:
+        """Retry `action` on transient errors and return its result. Raise RestoreError if the check is cancelled."""
+        while not self._cancelled.is_set():
             try:
                 return action()
-            except (*UNANSWERED, *self._arena.refusals) as error:
-                self._trouble = str(error)
-            self._over.wait(ASK_SECONDS)
-        raise RestoreError(self._trouble)
+            except (*TRANSIENT_ERRORS, *self._target.client_errors) as error:
+                self._last_error = str(error)
+            self._cancelled.wait(RETRY_DELAY_SECONDS)
+        raise RestoreError(self._last_error)
 
-    def _to_moment(self) -> tuple[Moment, Moment]:
-        def ask() -> Moment:
+    def _restore_point_in_time(self) -> tuple[HistoryPoint, HistoryPoint]:
+        def attempt() -> HistoryPoint:
             # A major upgrade begins a new backup.
-            earliest = self._arena.earliest_restorable()
-            possible = [each for each in self._moments if earliest and each.at > earliest]
-            if self._kind == NEW_BASE:
-                # Its replay needs the WAL that was written while that base was being copied.
-                base = self._arena.newest_base()
-                possible = [each for each in possible if each.at.timestamp() < base][-1:]
-            chosen = self._random.choice(possible or [self._history.moment()])
-            self._moments = [chosen]
-            self._restore_to(chosen.at)
+            earliest = self._target.earliest_restorable_time()
+            candidates = [point for point in self._candidate_points if earliest and point.at > earliest]
+            if self._kind == BEFORE_NEW_BASE:
+                # Recovery to this point needs the WAL that was written while the base backup was being copied.
+                base_backup_time = self._target.newest_base_backup_time()
+                candidates = [point for point in candidates if point.at.timestamp() < base_backup_time][-1:]
+            chosen = self._random.choice(candidates or [self._history.current_point()])
+            self._candidate_points = [chosen]
+            self._request_restore(chosen.at)
             self.title = f"to {chosen.at:%H:%M:%S.%f}"[:-3] + (
-                " (before a new base)" if self._kind == NEW_BASE else ""
+                " (before a new base)" if self._kind == BEFORE_NEW_BASE else ""
             )
             return chosen
 
-        moment = self._insist(ask)
-        return moment, moment
+        point = self._retry(attempt)
+        return point, point
 
-    def _from_stopped(self) -> tuple[Moment, Moment]:
-        """The clients have ended, after their source."""
-        latest, now = self._insist(self._arena.latest_of_stopped), self._history.moment()
-        self._insist(lambda: self._restore_to(latest))
-        return now if latest is None else self._history.moment_before(latest), now
+    def _restore_stopped_source(self) -> tuple[HistoryPoint, HistoryPoint]:
+        """Restore the latest state. The source has been stopped, and its clients after it."""
+        latest, now = self._retry(self._target.stopped_recovery_target), self._history.current_point()
+        self._retry(lambda: self._request_restore(latest))
+        return now if latest is None else self._history.point_at(latest), now
 
-    def _from_snapshot(self) -> tuple[Moment, Moment]:
-        since = self._history.moment()
+    def _snapshot_and_restore(self) -> tuple[HistoryPoint, HistoryPoint]:
+        since = self._history.current_point()
 
-        def ask() -> Moment:
+        def attempt() -> HistoryPoint:
             status = self._snapshot_status()
-            until = self._history.moment()
-            self._look(status)
+            until = self._history.current_point()
+            self._record_status(status)
             if status != "available":
                 raise OSError(f"the snapshot is {status}")
             self._restore_snapshot()
             return until
 
-        self._insist(self._take_snapshot)
-        return since, self._insist(ask)
+        self._retry(self._take_snapshot)
+        return since, self._retry(attempt)
 
-    def _read(self) -> list[int]:
-        status, endpoint = self._describe()
-        self._look(status)
+    def _read_restored_rows(self) -> list[int]:
+        status, endpoint = self._describe_copy()
+        self._record_status(status)
         if not endpoint:
             raise OSError("it has no endpoint yet")
-        return self._arena.rows(endpoint, self._table)
+        return self._target.read_rows(endpoint, self._table)
 
-    def _look(self, status: str) -> None:
-        """Note a status. Raises RestoreError if it is a final one."""
-        self._state = status
-        if status in FAILED:
+    def _record_status(self, status: str) -> None:
+        """Record a status. Raise RestoreError if it means that the restore has failed."""
+        self._last_status = status
+        if status in FAILED_STATUSES:
             raise RestoreError(f"its status is {status}")
 
-    # The API.
+    # API calls
 
-    def _restore_to(self, moment: datetime | None) -> None:
-        """Ask for a copy as of a moment, or of the latest restorable time."""
-        when = {"RestoreToTime": moment} if moment else {"UseLatestRestorableTime": True}
-        with already(MADE):
-            self._arena.rds.restore_db_cluster_to_point_in_time(
-                DBClusterIdentifier=self._name, SourceDBClusterIdentifier=CLUSTER, **when
+    def _request_restore(self, restore_time: datetime | None) -> None:
+        """Request a restore to `restore_time`, or to the latest restorable time if it is None."""
+        params = {"RestoreToTime": restore_time} if restore_time else {"UseLatestRestorableTime": True}
+        with ignore_error_code(ALREADY_EXISTS):
+            self._target.rds.restore_db_cluster_to_point_in_time(
+                DBClusterIdentifier=self._name, SourceDBClusterIdentifier=CLUSTER_NAME, **params
             )
 
     def _take_snapshot(self) -> None:
-        with already(MADE):
-            self._arena.rds.create_db_cluster_snapshot(
-                DBClusterIdentifier=CLUSTER, DBClusterSnapshotIdentifier=self._name
+        with ignore_error_code(ALREADY_EXISTS):
+            self._target.rds.create_db_cluster_snapshot(
+                DBClusterIdentifier=CLUSTER_NAME, DBClusterSnapshotIdentifier=self._name
             )
 
     def _snapshot_status(self) -> str:
-        found = self._arena.rds.describe_db_cluster_snapshots(DBClusterSnapshotIdentifier=self._name)
-        return str(found["DBClusterSnapshots"][0]["Status"])
+        response = self._target.rds.describe_db_cluster_snapshots(DBClusterSnapshotIdentifier=self._name)
+        return str(response["DBClusterSnapshots"][0]["Status"])
 
     def _restore_snapshot(self) -> None:
-        with already(MADE):
-            self._arena.rds.restore_db_cluster_from_snapshot(
-                DBClusterIdentifier=self._name, SnapshotIdentifier=self._name, Engine=self._arena.engine
+        with ignore_error_code(ALREADY_EXISTS):
+            self._target.rds.restore_db_cluster_from_snapshot(
+                DBClusterIdentifier=self._name, SnapshotIdentifier=self._name, Engine=self._target.engine
             )
 
     def _add_instance(self) -> None:
-        with already(MADE):
-            self._arena.rds.create_db_instance(
+        with ignore_error_code(ALREADY_EXISTS):
+            self._target.rds.create_db_instance(
                 DBInstanceIdentifier=f"{self._name}-1",
                 DBClusterIdentifier=self._name,
-                DBInstanceClass=CLASS,
-                Engine=self._arena.engine,
+                DBInstanceClass=INSTANCE_CLASS,
+                Engine=self._target.engine,
             )
 
-    def _describe(self) -> tuple[str, str]:
-        """The copy's status and endpoint."""
-        (made,) = self._arena.rds.describe_db_clusters(DBClusterIdentifier=self._name)["DBClusters"]
-        return made["Status"], made["Endpoint"]
+    def _describe_copy(self) -> tuple[str, str]:
+        """Return the copy's status and endpoint."""
+        (description,) = self._target.rds.describe_db_clusters(DBClusterIdentifier=self._name)["DBClusters"]
+        return description["Status"], description["Endpoint"]
 
-    def _delete(self) -> None:
-        """Delete the restored cluster, and the snapshot. Raises one of UNANSWERED until it is gone."""
-        rds = self._arena.rds
-        with already(GONE):
+    def _delete_copy(self) -> None:
+        """Delete the restored cluster and the snapshot. Raise one of `TRANSIENT_ERRORS` until the cluster is gone."""
+        rds = self._target.rds
+        with ignore_error_code(NOT_FOUND):
             rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=self._name)
-        with already(GONE):
+        with ignore_error_code(NOT_FOUND):
             rds.delete_db_instance(DBInstanceIdentifier=f"{self._name}-1")
-        with already(GONE):
+        with ignore_error_code(NOT_FOUND):
             rds.delete_db_cluster(DBClusterIdentifier=self._name, SkipFinalSnapshot=True)
-        with already(GONE):
-            self._look(self._describe()[0])
+        with ignore_error_code(NOT_FOUND):
+            self._record_status(self._describe_copy()[0])
             raise OSError("it is being deleted")
 
 
 @contextlib.contextmanager
-def already(word: str) -> Iterator[None]:
-    """Take an error for an answer if its code has this word."""
+def ignore_error_code(fragment: str) -> Iterator[None]:
+    """Suppress a ClientError whose code contains `fragment`."""
     try:
         yield
     except ClientError as error:
-        if word not in error.response["Error"]["Code"]:
+        if fragment not in error.response["Error"]["Code"]:
             raise

@@ -1,7 +1,7 @@
-"""What RDS instances and DSQL clusters share under `aurora-lab torture`: one primary, whose own WAL is archived.
+"""The base class for torturing RDS instances and DSQL clusters, which archive the WAL of a single primary.
 
-Their backup is most at risk while it makes a new base. So each round has a bulk load that goes on until there is one,
-and a restore to the last moment before it. The restore window may only shrink when the backup is full.
+Their backup is most at risk while it takes a new base backup. Each round therefore runs a bulk load until there is
+one, and restores to the last point before it. The restore window may shrink only when the backup is full.
 """
 
 from __future__ import annotations
@@ -16,25 +16,25 @@ from typing import Any
 
 import psutil
 
-from aurora_lab.cli.torture.region import SCALE, Arena, stands
+from aurora_lab.cli.torture.target import CLOCK_SCALE, TortureTarget, is_dead_or_frozen
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.dataplane import wal
 from aurora_lab.emulator.dataplane.wal_archive import MAX_ARCHIVE_BYTES
 from aurora_lab.emulator.runtime import processes
-from aurora_lab.testing.pulse import Pulse, Session
+from aurora_lab.testing.write_probe import ProbeSession, WriteProbe
 
 RETENTION_DAYS = 35
-LOAD_PACE_SECONDS = 0.15
-BATCHES = 10
-"""After this many, the table of the load is made again: the WAL has to grow, not the database."""
-_BATCH = "INSERT INTO ballast SELECT repeat(md5(i::text), 30) FROM generate_series(1, 2000) AS i"
-"""2 MB, within DSQL's limits for a transaction."""
+BATCH_INTERVAL_SECONDS = 0.15
+BATCHES_PER_TABLE = 10
+"""The bulk load then recreates its table, so that the WAL grows but the database doesn't."""
+_BATCH_SQL = "INSERT INTO ballast SELECT repeat(md5(i::text), 30) FROM generate_series(1, 2000) AS i"
+"""Inserts 2 MB, which is within DSQL's limits for a transaction."""
 
 
-class SinglePrimaryArena(Arena, ABC):
-    """A database without storage nodes. `status` describes it in the form of a cluster."""
+class SinglePrimaryTarget(TortureTarget, ABC):
+    """A target without storage nodes. Its `status` has the same shape as a cluster's."""
 
-    pace = 2.0
+    recovery_factor = 2.0
 
     @property
     @abstractmethod
@@ -42,85 +42,90 @@ class SinglePrimaryArena(Arena, ABC):
 
     @abstractmethod
     def server_ports(self) -> dict[str, int]:
-        """The ports of its servers, by the names that `roles` gives them. Raises client.RegionError."""
+        """Return each server's port, by its name in `writer_and_readers`. May raise `client.RegionError`."""
 
-    def shrinking_was_reported(self) -> bool:
-        """Whether an event names the present beginning of the restore window; True where there are no events."""
+    def has_window_shrink_event(self) -> bool:
+        """Return whether an event names the current start of the restore window. True if the target has no events."""
         return True
 
-    def backup(self) -> dict[str, Any]:
-        """The content of the backup's `backup.json`."""
+    def read_backup_manifest(self) -> dict[str, Any]:
+        """Return the contents of the backup's `backup.json`."""
         with contextlib.suppress(FileNotFoundError):
             return dict(json.loads((self.backup_folder / "backup.json").read_text(encoding="utf-8")))
         return {"bases": []}
 
-    def newest_base(self) -> float:
-        """When the newest base backup ended, in seconds since the epoch."""
-        return max((float(base["at"]) for base in self.backup()["bases"]), default=0.0)
+    def newest_base_backup_time(self) -> float:
+        """Return the Unix time at which the newest base backup ended."""
+        return max((float(base["at"]) for base in self.read_backup_manifest()["bases"]), default=0.0)
 
-    def signs(self) -> str:
+    def progress_snapshot(self) -> str:
         with contextlib.suppress(client.RegionError):
-            shown = client.region_status(self.home)
-            return str([(item["id"], item["status"]) for item in (*shown["databases"], *shown["dsql"])])
+            status = client.region_status(self.home)
+            return str([(item["id"], item["status"]) for item in (*status["databases"], *status["dsql"])])
         return ""
 
-    def processes(self, *names: str) -> list[psutil.Process]:
+    def server_processes(self, *names: str) -> list[psutil.Process]:
         ports = {str(port) for name, port in self.server_ports().items() if name in names}
-        found = []
-        for main, _ in processes.find_postmasters(self.home.data.resolve()):
+        matches = []
+        for postmaster, _ in processes.find_postmasters(self.home.data.resolve()):
             with contextlib.suppress(psutil.Error):
-                if ports.intersection(processes.read_command_line(main)) and not stands(main):
-                    found.append(main)
-        return found
+                if ports.intersection(processes.read_command_line(postmaster)) and not is_dead_or_frozen(
+                    postmaster
+                ):
+                    matches.append(postmaster)
+        return matches
 
     def kill_server(self, name: str) -> bool:
-        """Kill a server that the region's faults have no name for. Returns whether it ran."""
-        running = self.processes(name)
-        for main in running:
-            processes.kill_server(main, Path(main.cwd()))
+        """Kill a server that the region's fault API can't address. Return whether it was running."""
+        running = self.server_processes(name)
+        for postmaster in running:
+            processes.kill_server(postmaster, Path(postmaster.cwd()))
         return bool(running)
 
     def unflushed_files(self) -> list[Path]:
-        """Its servers flush their files, and the backup its finished segments."""
+        """Return the partial WAL segments. The servers flush their files, and the backup flushes complete segments."""
         return sorted(self.backup_folder.glob("log/*.partial"))
 
     @contextlib.contextmanager
-    def loading(self) -> Iterator[None]:
-        """Run a bulk load until the backup has a new base; leaving waits for that. Raises TimeoutError."""
+    def bulk_load(self) -> Iterator[None]:
+        """Run a bulk load until there is a new base backup, and wait for that on exit. May raise TimeoutError."""
         began, endpoint = time(), self.status()["endpoint"]
 
-        def session() -> Session:
-            while self.newest_base() > began:
+        def session() -> ProbeSession:
+            while self.newest_base_backup_time() > began:
                 yield
             with contextlib.closing(self.connect(endpoint)) as connection:
                 connection.execute("DROP TABLE IF EXISTS ballast")
                 connection.execute("CREATE TABLE ballast (pad text)")
-                for _ in range(BATCHES):
-                    connection.execute(_BATCH)
+                for _ in range(BATCHES_PER_TABLE):
+                    connection.execute(_BATCH_SQL)
                     yield
 
-        load = Pulse(session, LOAD_PACE_SECONDS, errors=self.refusals)
+        load = WriteProbe(session, BATCH_INTERVAL_SECONDS, errors=self.client_errors)
         try:
             yield
-            self.until(lambda: self.newest_base() > began, "the backup makes a new base during a bulk load")
+            self.wait_for(
+                lambda: self.newest_base_backup_time() > began,
+                "the backup makes a new base during a bulk load",
+            )
         finally:
             load.close()
 
     @contextlib.contextmanager
-    def watching_window(self, violations: list[str]) -> Iterator[None]:
-        """Add a violation if the restore window shrinks meanwhile without need, or without an event."""
-        before = self.backup()["bases"][:1]
+    def check_restore_window(self, violations: list[str]) -> Iterator[None]:
+        """Add a violation if the restore window shrinks during the block needlessly, or without an event."""
+        before = self.read_backup_manifest()["bases"][:1]
         yield
-        after = self.backup()
+        after = self.read_backup_manifest()
         if not before or before == after["bases"][:1]:
             return
-        expired = before[0]["at"] < time() - RETENTION_DAYS * 86_400 / SCALE
+        expired = before[0]["at"] < time() - RETENTION_DAYS * 86_400 / CLOCK_SCALE
         if expired:
             return
         if after.get("end_lsn", 0) - wal.segment_start(before[0]["first_log"]) <= MAX_ARCHIVE_BYTES:
             violations.append("the restore window has shrunk, though the backup wasn't full: WAL was lost")
             return
         try:
-            self.until(self.shrinking_was_reported, "an event says that the restore window has shrunk")
+            self.wait_for(self.has_window_shrink_event, "an event says that the restore window has shrunk")
         except TimeoutError as error:
             violations.append(str(error))

@@ -20,17 +20,18 @@ from aurora_lab.course.output import print_line
 from aurora_lab.course.scenarios.random_cuts import RandomCuts, RelayedCluster, open_relay
 from aurora_lab.emulator.runtime import ownership
 from aurora_lab.emulator.runtime.timeouts import wait_or_raise
-from aurora_lab.testing.cluster import READY_SECONDS, ProgramCluster
+from aurora_lab.moved import old_names
+from aurora_lab.testing.cluster import READY_TIMEOUT_SECONDS, ProgramCluster
+from aurora_lab.testing.connection_env import build_program_environment
 from aurora_lab.testing.drill import report
 from aurora_lab.testing.drill.findings import Limits
 from aurora_lab.testing.drill.incidents import INCIDENTS
-from aurora_lab.testing.drill.program import Program
+from aurora_lab.testing.drill.program import ProgramUnderTest
 from aurora_lab.testing.drill.run import Drill, DrillError
-from aurora_lab.testing.names import found_by_name
-from aurora_lab.testing.own_region import info_of
-from aurora_lab.testing.settings import environment
+from aurora_lab.testing.name_resolution import resolvable_endpoints
+from aurora_lab.testing.temporary_region import require_region_info
 
-ALLOWED_INCIDENTS = {item.name: item for item in INCIDENTS if not item.stays}
+ALLOWED_INCIDENTS = {item.name: item for item in INCIDENTS if not item.is_permanent}
 """The incidents that don't change a cluster permanently, by name."""
 FIRST_WRITE_SECONDS, MAX_DOWNTIME_SECONDS = 20.0, 8.0
 """How long a program may take to write for the first time, and to write again after an incident.
@@ -45,6 +46,7 @@ CLI_ONLY_ADVICE = re.compile(r" If something starts it again in production.*--re
 """Matches advice about command-line options, which a notebook doesn't have."""
 
 
+@old_names(wait="wait_until_healthy")
 class NotebookCluster(ProgramCluster):
     """A learner's cluster, usable also from a notebook that is being graded.
 
@@ -52,26 +54,26 @@ class NotebookCluster(ProgramCluster):
     region's first address instead.
     """
 
-    def addresses(self) -> dict[str, str]:
+    def endpoint_addresses(self) -> dict[str, str]:
         """Return the address of each endpoint, by host name."""
-        info, addresses = info_of(self.home), super().addresses()
+        info, addresses = require_region_info(self.home), super().endpoint_addresses()
         return addresses if info.token else dict.fromkeys(addresses, info.address)
 
     @property
-    def superuser(self) -> bool:
+    def has_superuser(self) -> bool:
         """Whether administrative statements run as a superuser."""
-        return bool(info_of(self.home).token)
+        return bool(require_region_info(self.home).token)
 
-    def administrate(self, instance: str, sql: str, *values: Any) -> list[list[Any]]:
+    def execute_as_admin(self, instance: str, sql: str, *values: Any) -> list[list[Any]]:
         """Run a statement on one instance, and return its rows."""
-        if info_of(self.home).token:
-            return super().administrate(instance, sql, *values)
+        if require_region_info(self.home).token:
+            return super().execute_as_admin(instance, sql, *values)
         description = self.rds.describe_db_instances(DBInstanceIdentifier=instance)["DBInstances"][0]
         with self.connect(description["Endpoint"]["Address"]) as session:
             cursor = session.execute(sql.encode(), values or None)
             return [list(row) for row in cursor] if cursor.description else []
 
-    def wait(self, seconds: float = READY_SECONDS) -> None:
+    def wait_until_healthy(self, seconds: float = READY_TIMEOUT_SECONDS) -> None:
         """Wait until there is a writer, but not for the old one to come back. Raise TimeoutError."""
         wait_or_raise(self._has_writer, f"{self.name} has a writer", seconds)
 
@@ -91,43 +93,43 @@ def run_cell_drill(
     After the incidents, cut a connection once for each of `seeds`. Return the results of these cuts, or None if the
     program didn't get that far.
     """
-    if not cluster.is_well():
+    if not cluster.is_healthy():
         print_line(f"Waiting until all of {cluster.name} is back.")
-        wait_or_raise(cluster.is_well, f"all of {cluster.name} is back", READY_SECONDS)
-    factor = 1.0 if info_of(cluster.home).token else GRADING_TIMEOUT_FACTOR
+        wait_or_raise(cluster.is_healthy, f"all of {cluster.name} is back", READY_TIMEOUT_SECONDS)
+    factor = 1.0 if require_region_info(cluster.home).token else GRADING_TIMEOUT_FACTOR
     started_at = time.monotonic()
     with ExitStack() as stack:
         relay = stack.enter_context(open_relay(cluster)) if seeds else None
         program_view = RelayedCluster(cluster, relay) if relay else cluster
-        variables = environment(program_view, os.environ)
-        resolver = stack.enter_context(found_by_name(program_view.addresses(), variables))
+        variables = build_program_environment(program_view, os.environ)
+        resolver = stack.enter_context(resolvable_endpoints(program_view.endpoint_addresses(), variables))
         file = Path(
             stack.enter_context(tempfile.TemporaryDirectory(prefix=ownership.temp_prefix("drill"))),
             "program.py",
         )
         # The blank line stands in for the `%%drill` line, so that errors have the cell's line numbers.
         file.write_text(f"\n{program}", encoding="utf-8")
-        process = Program([sys.executable, str(file)], variables, resolver, None)
+        process = ProgramUnderTest([sys.executable, str(file)], variables, resolver, None)
         drill = Drill(
             cluster,
             process,
             Limits(MAX_DOWNTIME_SECONDS * factor),
             random.SystemRandom().randrange(1 << 16),
             lambda step: print_line(f"{time.monotonic() - started_at:4.1f} s  {step}"),
-            first_write=FIRST_WRITE_SECONDS * factor,
-            notes="_".join(["notes", *incidents]).replace("-", "_"),
+            first_write_timeout=FIRST_WRITE_SECONDS * factor,
+            history_table="_".join(["notes", *incidents]).replace("-", "_"),
         )
         cuts = RandomCuts(relay, process, seeds, MAX_DOWNTIME_SECONDS * factor) if relay else None
         planned_incidents = [ALLOWED_INCIDENTS[name] for name in incidents] + (
             [cuts.incident] if cuts else []
         )
         try:
-            outcomes = drill.run(planned_incidents, in_turn=True)
+            outcomes = drill.run(planned_incidents, in_order=True)
         except DrillError as error:
             print_line(str(error))
             return None
     text = StringIO()
-    report.show(
+    report.print_report(
         outcomes,
         Console(file=text, width=REPORT_WIDTH, soft_wrap=True, highlight=False, force_jupyter=False),
         examples=False,  # writing them is the exercise

@@ -9,11 +9,12 @@ from contextlib import closing, contextmanager
 from aurora_lab.course.output import overwrite_line, print_line
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
 from aurora_lab.testing.cluster import ProgramCluster
-from aurora_lab.testing.cut_relay import ANSWERED, LOCAL, UNTOLD, CutRelay, cuts
-from aurora_lab.testing.drill import evidence, triggers
-from aurora_lab.testing.drill.incidents import Incident, Scene
-from aurora_lab.testing.drill.program import Program
-from aurora_lab.testing.own_region import info_of
+from aurora_lab.testing.cut_relay import ANSWERED, RELAY_HOST, RESPONSE_LOST, CutRelay, plan_cuts
+from aurora_lab.testing.drill import duplicates as duplicates_module
+from aurora_lab.testing.drill import triggers
+from aurora_lab.testing.drill.incidents import Incident, IncidentContext
+from aurora_lab.testing.drill.program import ProgramUnderTest
+from aurora_lab.testing.temporary_region import require_region_info
 
 CUT_WINDOW_STATEMENTS = 3
 """A cut happens within this many statements, which a program may need for one transaction."""
@@ -39,24 +40,24 @@ class RelayedCluster(ProgramCluster):
 
     def __init__(self, cluster: ProgramCluster, relay: CutRelay) -> None:
         super().__init__(cluster.home, cluster.name, cluster.login)
-        self._relay, self._endpoints = relay, cluster.addresses()
+        self._relay, self._endpoints = relay, cluster.endpoint_addresses()
 
     @property
     def port(self) -> int:
         return self._relay.port
 
-    def addresses(self) -> dict[str, str]:
+    def endpoint_addresses(self) -> dict[str, str]:
         """Map every endpoint to the relay's address. The region also recognizes an endpoint by its host name."""
-        return dict.fromkeys(self._endpoints, LOCAL)
+        return dict.fromkeys(self._endpoints, RELAY_HOST)
 
 
 @contextmanager
 def open_relay(cluster: ProgramCluster) -> Iterator[CutRelay]:
     """Yield a relay to the cluster's region, calibrated with the length of a handshake there."""
-    info = info_of(cluster.home)
+    info = require_region_info(cluster.home)
     with closing(CutRelay((info.address, info.port))) as relay:
-        cluster.connect(hostaddr=LOCAL, port=relay.port).close()
-        relay.opening = relay.answered
+        cluster.connect(hostaddr=RELAY_HOST, port=relay.port).close()
+        relay.handshake_round_trips = relay.answered_count
         yield relay
 
 
@@ -64,7 +65,7 @@ class RandomCuts:
     """Cuts a program's connections once for each seed, until the program fails to recover."""
 
     def __init__(
-        self, relay: CutRelay, program: Program, seeds: Sequence[int], recovery_seconds: float
+        self, relay: CutRelay, program: ProgramUnderTest, seeds: Sequence[int], recovery_seconds: float
     ) -> None:
         self._relay, self._program, self._seeds, self._recovery_seconds = (
             relay,
@@ -83,20 +84,20 @@ class RandomCuts:
         description = f"connections broke at {count} random moments" if count > 1 else "connections broke"
         return Incident("random cuts", description, self._inject_cuts)
 
-    def _inject_cuts(self, scene: Scene) -> Iterator[None]:
-        cluster, writer = scene.cluster, scene.cluster.roles()[0]
+    def _inject_cuts(self, scene: IncidentContext) -> Iterator[None]:
+        cluster, writer = scene.cluster, scene.cluster.writer_and_readers()[0]
         # This query runs while the program waits for the response that the relay is about to drop.
-        self._relay.before_loss = lambda: scene.untold.update(
-            str(row[0]) for row in triggers.ask(cluster, writer, LATEST_TRANSACTION_SQL)
+        self._relay.on_response_lost = lambda: scene.unacknowledged.update(
+            str(row[0]) for row in triggers.query_recorder(cluster, writer, LATEST_TRANSACTION_SQL)
         )
-        ((since,),) = triggers.ask(cluster, writer, LATEST_WRITE_TIME_SQL)
+        ((since,),) = triggers.query_recorder(cluster, writer, LATEST_WRITE_TIME_SQL)
         timeout = StallTimeout(MAX_CUTS_SECONDS)
         for seed in self._seeds:
-            self._relay.arm(cuts(seed, CUT_WINDOW_STATEMENTS))
+            self._relay.schedule_cuts(plan_cuts(seed, CUT_WINDOW_STATEMENTS))
             recovered = self._wait_for_recovery()
-            self.steps = tuple(self._relay.told)
-            duplicates = UNTOLD in self.steps and evidence.doubles(
-                scene.recorder, scene.untold, scene.began - 1
+            self.steps = tuple(self._relay.events)
+            duplicates = RESPONSE_LOST in self.steps and duplicates_module.count_duplicate_transactions(
+                scene.recorder, scene.unacknowledged, scene.started_at - 1
             )
             self.passed_by_seed[seed] = (
                 recovered and not duplicates and not self._record_missing_row(scene, writer, since)
@@ -108,15 +109,15 @@ class RandomCuts:
         print_line("")
         yield
 
-    def _record_missing_row(self, scene: Scene, writer: str, since: str) -> bool:
+    def _record_missing_row(self, scene: IncidentContext, writer: str, since: str) -> bool:
         """Return whether the program has skipped a row. If so, record it as lost, since the program moved on."""
-        missing = triggers.ask(scene.cluster, writer, MISSING_ROW_SQL, since)
+        missing = triggers.query_recorder(scene.cluster, writer, MISSING_ROW_SQL, since)
         if missing:
             time.sleep(REORDER_GRACE_SECONDS)
-        if not missing or triggers.ask(scene.cluster, writer, MISSING_ROW_SQL, since) != missing:
+        if not missing or triggers.query_recorder(scene.cluster, writer, MISSING_ROW_SQL, since) != missing:
             return False
         ((table, number),) = missing
-        scene.lost.append(f"{table} {number}")
+        scene.lost_rows.append(f"{table} {number}")
         return True
 
     def _wait_for_recovery(self) -> bool:
@@ -124,8 +125,8 @@ class RandomCuts:
         timeout = StallTimeout(self._recovery_seconds)
         while self._program.exit_code is None and not timeout.expired():
             if (
-                self._relay.done
-                and self._relay.told[-RECOVERED_STATEMENTS:] == [ANSWERED] * RECOVERED_STATEMENTS
+                self._relay.is_finished
+                and self._relay.events[-RECOVERED_STATEMENTS:] == [ANSWERED] * RECOVERED_STATEMENTS
             ):
                 return True
             time.sleep(POLL_SECONDS)

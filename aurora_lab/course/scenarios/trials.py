@@ -21,7 +21,7 @@ from aurora_lab.course.scenarios.incidents import summarize_error
 from aurora_lab.course.scenarios.replays import format_steps, register_replay
 from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_until
 from aurora_lab.moved import old_names
-from aurora_lab.testing.cut_relay import ANSWERED, LOCAL, UNTOLD, CutRelay, cuts
+from aurora_lab.testing.cut_relay import ANSWERED, RELAY_HOST, RESPONSE_LOST, CutRelay, plan_cuts
 
 SEEDS = range(1, 21)
 MAX_CALL_SECONDS = 11.0
@@ -73,7 +73,7 @@ class TrialResult:
     @property
     def failure_cause(self) -> str:
         """The fault that the call didn't recover from, as a phrase."""
-        return "an answer got lost" if UNTOLD in self.steps else "a connection broke"
+        return "an answer got lost" if RESPONSE_LOST in self.steps else "a connection broke"
 
     @property
     def error_suffix(self) -> str:
@@ -143,10 +143,10 @@ class TriedCluster(LabCluster):
         original_env = {name: os.environ[name] for name in ("PGHOSTADDR", "PGPORT")}
         with psycopg.connect(**login) as session:
             relay = CutRelay((original_env["PGHOSTADDR"], int(original_env["PGPORT"])))
-            os.environ.update(PGHOSTADDR=LOCAL, PGPORT=str(relay.port))
+            os.environ.update(PGHOSTADDR=RELAY_HOST, PGPORT=str(relay.port))
             try:
                 psycopg.connect(**login).close()
-                relay.opening = relay.answered
+                relay.handshake_round_trips = relay.answered_count
                 yield _TrialRunner(call, count, relay, session)
             finally:
                 os.environ.update(original_env)
@@ -179,10 +179,10 @@ class _TrialRunner:
     def run_trial(self, seed: int, run_started_at: Any) -> TrialResult:
         """Call the function once, with the cuts that `seed` selects. Seed 0 means no cuts."""
         ((number,),) = self.fetch_rows(START_TRIAL_SQL, seed, run_started_at)
-        self._relay.arm(cuts(seed, self._statement_count) if seed else ())
+        self._relay.schedule_cuts(plan_cuts(seed, self._statement_count) if seed else ())
         error, timed_out = call_with_timeout(self._function, number)
-        relay_steps = tuple(self._relay.told)
-        self._relay.arm([])
+        relay_steps = tuple(self._relay.events)
+        self._relay.schedule_cuts([])
         ((rows,),) = self.fetch_rows(self._count_query, number)
         result = TrialResult(int(rows), error, timed_out, relay_steps)
         if result.is_inconclusive:

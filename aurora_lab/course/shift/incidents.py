@@ -260,7 +260,8 @@ def inject_replay_conflict(shop: Shop, program: str) -> Iterator[None]:
     shop.wait_until(lambda: _ensure_tablets_on_reader(shop), "the tablets read from a reader")
     read_menu = pizzeria_workloads.build_idle_transaction_work("select sum(price) from menu")
     report_clients = [
-        ShopClient(shop.instance_endpoint(reader), program, read_menu) for reader in shop.cluster.roles()[1]
+        ShopClient(shop.instance_endpoint(reader), program, read_menu)
+        for reader in shop.cluster.writer_and_readers()[1]
     ]
     kitchen = ShopClient(
         shop.cluster.endpoint,
@@ -284,7 +285,7 @@ def _ensure_tablets_on_reader(shop: Shop) -> bool:
     """Return whether the tablets use a reader. If not, reconnect them, since a failover may have promoted theirs."""
     if any(
         shop.admin_query(COUNT_CONNECTIONS_SQL, TABLETS, on=reader) != [[0]]
-        for reader in shop.cluster.roles()[1]
+        for reader in shop.cluster.writer_and_readers()[1]
     ):
         return True
     now = time.monotonic()

@@ -138,11 +138,11 @@ def require_last_shift(home: Home) -> ShiftRecord:
 
 def _load_legacy_shift(cluster: ProgramCluster) -> ShiftRecord:
     """Read a shift from the cluster's database, where earlier releases stored it. Raises LookupError, RegionError."""
-    writer = cluster.roles()[0]
-    if cluster.administrate(writer, "select to_regclass('on_call.records') is null") == [[True]]:
+    writer = cluster.writer_and_readers()[0]
+    if cluster.execute_as_admin(writer, "select to_regclass('on_call.records') is null") == [[True]]:
         raise LookupError(CLUSTER)
     query = "select record::text from on_call.records order by at desc limit 1"
-    return parse_shift(cluster.administrate(writer, query)[0][0])
+    return parse_shift(cluster.execute_as_admin(writer, query)[0][0])
 
 
 def income_sparkline(income: Sequence[Sequence[int]]) -> str:

@@ -20,8 +20,8 @@ from aurora_lab.course.shift.clients import Seller, ShopClient
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.controlplane.home import Home
 from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_or_raise
-from aurora_lab.testing.cluster import CLASS, Login, ProgramCluster, create
-from aurora_lab.testing.own_region import aws
+from aurora_lab.testing.cluster import DEFAULT_INSTANCE_CLASS, Login, ProgramCluster, create_cluster
+from aurora_lab.testing.temporary_region import aws_client
 
 CLUSTER, DATABASE = "pizzeria", "pizza"
 TABLETS = "tablets"
@@ -129,11 +129,11 @@ class Shop:
         return [seller for seller in self.sellers if seller.program == program]
 
     def writer_id(self) -> str:
-        return self.cluster.roles()[0]
+        return self.cluster.writer_and_readers()[0]
 
     def reader_id(self) -> str:
         """Return the reader that the tablets use, or else the first reader."""
-        readers = self.cluster.roles()[1]
+        readers = self.cluster.writer_and_readers()[1]
         return next(
             (
                 instance
@@ -153,7 +153,7 @@ class Shop:
         timeout = StallTimeout(RECOVERY_TIMEOUT_SECONDS)
         while True:
             try:
-                return self.cluster.administrate(on or self.writer_id(), sql, *values)
+                return self.cluster.execute_as_admin(on or self.writer_id(), sql, *values)
             except (
                 RegionError,
                 StopIteration,
@@ -215,10 +215,10 @@ class Shop:
             self.cluster.rds.create_db_instance(
                 DBInstanceIdentifier=name,
                 DBClusterIdentifier=CLUSTER,
-                DBInstanceClass=CLASS,
+                DBInstanceClass=DEFAULT_INSTANCE_CLASS,
                 Engine="aurora-postgresql",
             )
-        self.wait_until(self.cluster.is_well, f"{CLUSTER} is well")
+        self.wait_until(self.cluster.is_healthy, f"{CLUSTER} is well")
         return bool(self.admin_query(TERMINATE_IDLE_TRANSACTIONS_SQL, [*PROGRAMS]))
 
     def _is_stable(self) -> bool:
@@ -245,7 +245,7 @@ class Shop:
         self.cluster.rds.failover_db_cluster(
             DBClusterIdentifier=self.cluster.name, TargetDBInstanceIdentifier=target
         )
-        self.wait_until(lambda: self.writer_id() == target and self.cluster.is_well(), f"{target} writes")
+        self.wait_until(lambda: self.writer_id() == target and self.cluster.is_healthy(), f"{target} writes")
         recovered_at = time.monotonic()
         other_sellers = [client for client in self.sellers if client.program != program]
         self.wait_until(
@@ -259,7 +259,7 @@ class Shop:
         """Return whether a program is on the writer. If stale DNS sent it to a reader, disconnect it there."""
         if self.admin_query(COUNT_CONNECTIONS_SQL, program) != [[0]]:
             return True
-        for reader in self.cluster.roles()[1]:
+        for reader in self.cluster.writer_and_readers()[1]:
             self.admin_query(TERMINATE_PROGRAM_SQL, program, on=reader)
         return False
 
@@ -322,7 +322,7 @@ def recreate_cluster(home: Home) -> ProgramCluster:
 
     Raise RegionError if a cluster with that name exists and wasn't created by a shift.
     """
-    rds = aws(home)
+    rds = aws_client(home)
     existing = rds.describe_db_clusters(Filters=[{"Name": "db-cluster-id", "Values": [CLUSTER]}])[
         "DBClusters"
     ]
@@ -336,10 +336,10 @@ def recreate_cluster(home: Home) -> ProgramCluster:
         old = ProgramCluster(home, CLUSTER, Login("", ""))
         wait_or_raise(lambda: old.status()["status"] == "available", f"the old {CLUSTER} is available")
     LabCluster(CLUSTER, None, lambda: 0.5).delete()
-    cluster = create(home, CLUSTER, 1, database=DATABASE, tags=[SHIFT_TAG])
-    for name in (cluster.roles()[0], *cluster.roles()[1]):
+    cluster = create_cluster(home, CLUSTER, 1, database=DATABASE, tags=[SHIFT_TAG])
+    for name in (cluster.writer_and_readers()[0], *cluster.writer_and_readers()[1]):
         rds.modify_db_instance(
             DBInstanceIdentifier=name, EnablePerformanceInsights=True, ApplyImmediately=True
         )
-    cluster.wait()
+    cluster.wait_until_healthy()
     return cluster

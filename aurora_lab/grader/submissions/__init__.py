@@ -1,1 +1,1 @@
-"""Finds what a class hands in, and whose it is, and keeps it with its grades."""
+"""Collects a class's submissions, attributes them to learners, and stores and exports their grades."""

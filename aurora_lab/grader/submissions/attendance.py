@@ -1,4 +1,4 @@
-"""Writes who took part in a workshop, and what they solved, for a spreadsheet. It's what their own regions noted."""
+"""Writes a CSV file of who attended a workshop and what they solved, as recorded by their own regions."""
 
 from __future__ import annotations
 
@@ -12,28 +12,28 @@ from aurora_lab.course.places import CatalogEntry
 from aurora_lab.course.progress import ProgressLog
 from aurora_lab.course.shift.record import SHIFT_TITLE, load_recent_shift
 from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.grader.submissions.gradebook import as_text, write_table
+from aurora_lab.grader.submissions.gradebook import escape_formula, write_csv
 
-HEAD = ("learner", "lesson", "solved", "of", "done", "exercises", "first solved", "last solved")
+HEADER = ("learner", "lesson", "solved", "of", "done", "exercises", "first solved", "last solved")
 
 
 def write_attendance(
     path: Path, homes: Mapping[str, Home], lessons: Sequence[CatalogEntry], *, night: bool
 ) -> None:
-    """A line for each learner and lesson that they began, and one for whoever only signed in. Raises OSError."""
-    lines: list[Sequence[str]] = [HEAD]
+    """Write a row for each learner and started lesson, and one for each learner who only signed in. Raise OSError."""
+    lines: list[Sequence[str]] = [HEADER]
     for name, home in homes.items():
-        found = [*_lessons(home, lessons), *(_night(home) if night else ())]
-        lines += [[as_text(name), *line] for line in found or [["", "0", "", "no", "", "", ""]]]
-    write_table(path, lines)
+        rows = [*_lesson_rows(home, lessons), *(_shift_rows(home) if night else ())]
+        lines += [[escape_formula(name), *line] for line in rows or [["", "0", "", "no", "", "", ""]]]
+    write_csv(path, lines)
 
 
-def _lessons(home: Home, lessons: Sequence[CatalogEntry]) -> Iterator[list[str]]:
+def _lesson_rows(home: Home, lessons: Sequence[CatalogEntry]) -> Iterator[list[str]]:
     done = ProgressLog(home).solved_exercises()
     for lesson in lessons:
         solved = [name for name in lesson.exercises if name in done]
         if solved or LessonRecord(home, lesson.number).has_activity():
-            times = sorted(filter(None, (_local(done[name]) for name in solved))) or [""]
+            times = sorted(filter(None, (_format_local_time(done[name]) for name in solved))) or [""]
             counts = [
                 str(len(solved)),
                 str(len(lesson.exercises)),
@@ -42,16 +42,16 @@ def _lessons(home: Home, lessons: Sequence[CatalogEntry]) -> Iterator[list[str]]
             yield [f"{lesson.number} {lesson.title}", *counts, " ".join(solved), times[0], times[-1]]
 
 
-def _night(home: Home) -> Iterator[list[str]]:
-    if (night := load_recent_shift(home)) is not None and night.outcomes:
-        well = sum(not each.is_missed for each in night.outcomes)
-        title = f"{SHIFT_TITLE} (what was missed before)" if night.again else SHIFT_TITLE
-        is_done = len(night.outcomes) == night.planned
-        yield [title, str(well), str(night.planned), "yes" if is_done else "no", "", "", ""]
+def _shift_rows(home: Home) -> Iterator[list[str]]:
+    if (shift := load_recent_shift(home)) is not None and shift.outcomes:
+        handled = sum(not outcome.is_missed for outcome in shift.outcomes)
+        title = f"{SHIFT_TITLE} (what was missed before)" if shift.again else SHIFT_TITLE
+        is_done = len(shift.outcomes) == shift.planned
+        yield [title, str(handled), str(shift.planned), "yes" if is_done else "no", "", "", ""]
 
 
-def _local(at: str) -> str:
-    """A time of the progress file, as spreadsheets read it. Empty if somebody has edited it."""
+def _format_local_time(timestamp: str) -> str:
+    """Format a timestamp of the progress file for spreadsheets. Return "" if it was edited and is invalid."""
     with suppress(ValueError):
-        return f"{datetime.fromisoformat(at).astimezone():%Y-%m-%d %H:%M}"
+        return f"{datetime.fromisoformat(timestamp).astimezone():%Y-%m-%d %H:%M}"
     return ""

@@ -1,8 +1,8 @@
-"""Writes the points of each learner in the form that spreadsheets and learning platforms take.
+"""Writes learners' points as CSV files for spreadsheets and learning platforms.
 
-`grades.csv` has a line for each exercise, and one for what a teacher has changed in the whole lesson. `gradebook.csv`
-is the roster with a column for each lesson: a platform takes back its own export, with the points in it. A cell that
-somebody else has filled stays as it is.
+`grades.csv` has a row for each exercise, and one for each adjustment to a whole lesson. `gradebook.csv` is the roster
+with a column for each lesson, so that the platform can import its own export again. Cells that someone else has
+filled in are left unchanged.
 """
 
 from __future__ import annotations
@@ -14,266 +14,195 @@ from dataclasses import dataclass, field
 from itertools import compress
 from pathlib import Path
 
-from aurora_lab.grader.lessons import extras_of
-from aurora_lab.grader.submissions.counting import Counted
-from aurora_lab.grader.submissions.odd_ones import rare
-from aurora_lab.grader.submissions.people import WORDS, Roster, RosterError, plain
-from aurora_lab.grader.submissions.tables import STANDARD, Dialect
+from aurora_lab.grader.lesson_info import extra_exercise_ids
+from aurora_lab.grader.submissions.column_roles import normalize_text
+from aurora_lab.grader.submissions.csv_tables import DEFAULT_DIALECT, CsvDialect
+from aurora_lab.grader.submissions.gradebook_columns import match_lesson_columns
+from aurora_lab.grader.submissions.outliers import find_rare_lessons
+from aurora_lab.grader.submissions.roster import Roster
+from aurora_lab.grader.submissions.scoring import FinalGrade
 
 POINTS_POSSIBLE = "points possible"
-"""The first cell of the line in which Canvas has what each assignment is worth."""
+"""The first cell of the row in which Canvas lists each assignment's maximum points."""
 END_OF_LINE = "endoflineindicator"
-EMPTY = ("", "-", "–")
-"""How platforms write that there is no grade."""
-FORMULA = ("=", "+", "-", "@", "\t", "\r", "\n", "\uff1d", "\uff0b", "\uff0d", "\uff20")
-"""The first characters of formulas; the last four are from Asian keyboards."""
-ENTERED = "entered.json"
-"""The points written into gradebooks so far, by lesson and learner, to recognize them in a platform's next export."""
+EMPTY_CELL_VALUES = ("", "-", "–")
+"""How platforms write a missing grade."""
+FORMULA_PREFIXES = ("=", "+", "-", "@", "\t", "\r", "\n", "\uff1d", "\uff0b", "\uff0d", "\uff20")
+"""Characters that start a spreadsheet formula. The last four are the full-width forms of Asian keyboards."""
+ENTERED_POINTS_FILE = "entered.json"
+"""Records the points written to gradebooks, by lesson and learner, to recognize them in the platform's next export."""
 
 
 @dataclass(frozen=True, slots=True)
-class Wishes:
+class GradebookOptions:
     columns: Mapping[str, str] = field(default_factory=dict)
-    """Names of columns, by lesson."""
-    newest: Collection[str] = ()
-    """The lessons that the class has handed in now."""
+    """Column names by lesson."""
+    current_lessons: Collection[str] = ()
+    """The lessons that the class submitted in this run."""
     overwrite: bool = False
-    """Whether to replace what somebody else has filled in."""
+    """Whether to replace cells that someone else has filled in."""
 
 
-def write_grades(path: Path, grades: Sequence[Counted]) -> None:
-    """A line for each learner and exercise, with the reasons of what a teacher has changed. Raises OSError."""
+def write_grades_csv(path: Path, grades: Sequence[FinalGrade]) -> None:
+    """Write a row for each learner and exercise, with the reasons for adjustments. Raise OSError."""
     lines = [["student", "lesson", "exercise", "points", "tries", "reason", "extra"]]
-    for item in grades:
-        lesson, earned = item.attempt.lesson, item.exercises
-        reasons = {change.item: change.reason for change in item.changes}
-        found = [(exercise, points, reasons.get(exercise, "")) for exercise, points in earned.items()]
-        found += [(lesson, change.points, change.reason) for change in item.changes if change.item == lesson]
-        for what, points, reason in found:
-            line = [item.student, lesson, what, as_points(points), str(item.tries), reason]
-            lines.append([*map(as_text, line), "yes" if what in extras_of(lesson) else ""])
-    is_changed = any(item.changes for item in grades)
+    for grade in grades:
+        lesson, earned = grade.attempt.lesson, grade.exercise_points
+        reasons = {change.target: change.reason for change in grade.changes}
+        entries = [(exercise, points, reasons.get(exercise, "")) for exercise, points in earned.items()]
+        entries += [
+            (lesson, change.points, change.reason) for change in grade.changes if change.target == lesson
+        ]
+        for target, points, reason in entries:
+            line = [grade.student, lesson, target, format_points(points), str(grade.attempt_count), reason]
+            lines.append([*map(escape_formula, line), "yes" if target in extra_exercise_ids(lesson) else ""])
+    is_changed = any(grade.changes for grade in grades)
     has_extras = any(line[-1] for line in lines[1:])
-    wanted = [True] * 5 + [is_changed, has_extras]
-    write_table(path, [list(compress(line, wanted)) for line in lines])
+    included_columns = [True] * 5 + [is_changed, has_extras]
+    write_csv(path, [list(compress(line, included_columns)) for line in lines])
 
 
 def write_gradebook(
     path: Path,
     roster: Roster,
-    grades: Sequence[Counted],
+    grades: Sequence[FinalGrade],
     titles: Mapping[str, str],
-    wishes: Wishes | None = None,
+    options: GradebookOptions | None = None,
 ) -> list[str]:
-    """The roster with the lessons' points; `titles` are the lessons', by number. Raises OSError, RosterError.
+    """Write the roster with a column of points for each lesson, and return notes for the teacher.
 
-    Returns what the teacher has to know.
+    `titles` maps lesson numbers to titles. Raise OSError or RosterError.
     """
-    wishes = wishes or Wishes()
-    book = _Book(roster, _read_entered(path.parent / ENTERED))
-    lessons = sorted({item.attempt.lesson for item in grades if item.row is not None})
-    columns = columns_for(roster, titles, lessons, wishes.columns, wishes.newest)
-    # A platform makes an assignment of each new column.
-    unasked = rare(item.attempt.lesson for item in grades) - {*wishes.newest, *book.entered}
-    said = []
+    options = options or GradebookOptions()
+    book = _Gradebook(roster, _read_entered_points(path.parent / ENTERED_POINTS_FILE))
+    lessons = sorted({grade.attempt.lesson for grade in grades if grade.row is not None})
+    columns = match_lesson_columns(roster, titles, lessons, options.columns, options.current_lessons)
+    # Platforms create an assignment for each new column, so avoid needless ones.
+    unassigned = find_rare_lessons(grade.attempt.lesson for grade in grades) - {
+        *options.current_lessons,
+        *book.entered,
+    }
+    notes = []
     for lesson in lessons:
-        column = columns.taken.get(lesson)
-        if column is None and lesson in unasked:
-            said.append(
+        column = columns.matched.get(lesson)
+        if column is None and lesson in unassigned:
+            notes.append(
                 f"Lesson {lesson} gets no column, since hardly anybody handed it in. If it should have one, grade "
                 "its files by themselves."
             )
             continue
         if column is None:
             column = book.add_column(f"{lesson} {titles.get(lesson, 'lesson')}")
-            said.append(f"Lesson {lesson} gets a new column, “{book.header[column]}”.")
+            notes.append(f"Lesson {lesson} gets a new column, “{book.header[column]}”.")
         else:
-            said.append(f"Lesson {lesson} goes into the column “{book.header[column]}”.")
-        if unclear := columns.unclear.get(lesson):
-            said.append(f"It may be one of {', '.join(unclear)}: then name it with --column {lesson}=NAME.")
-        if extras := extras_of(lesson):
-            said.append(
+            notes.append(f"Lesson {lesson} goes into the column “{book.header[column]}”.")
+        if candidates := columns.ambiguous.get(lesson):
+            notes.append(
+                f"It may be one of {', '.join(candidates)}: then name it with --column {lesson}=NAME."
+            )
+        if extras := extra_exercise_ids(lesson):
+            notes.append(
                 f"Its points include the extras, {', '.join(sorted(extras))}. grades.csv has them apart."
             )
-        here = [item for item in grades if item.attempt.lesson == lesson]
-        book.enter_possible(column, max(item.attempt.of for item in here))
-        left = [book.enter(column, item, overwrite=wishes.overwrite) for item in here if item.row is not None]
-        if any(left):
-            said.append(f"Left as they are, unless you add --overwrite: {'; '.join(filter(None, left))}.")
-    write_table(path, [list(map(as_text, book.header)), *book.rows], roster.dialect)
-    (path.parent / ENTERED).write_text(json.dumps(book.entered, indent=1) + "\n", encoding="utf-8")
-    return said
+        lesson_grades = [grade for grade in grades if grade.attempt.lesson == lesson]
+        book.set_points_possible(column, max(grade.attempt.of for grade in lesson_grades))
+        conflicts = [
+            book.enter_points(column, grade, overwrite=options.overwrite)
+            for grade in lesson_grades
+            if grade.row is not None
+        ]
+        if any(conflicts):
+            notes.append(
+                f"Left as they are, unless you add --overwrite: {'; '.join(filter(None, conflicts))}."
+            )
+    write_csv(path, [list(map(escape_formula, book.header)), *book.rows], roster.dialect)
+    (path.parent / ENTERED_POINTS_FILE).write_text(
+        json.dumps(book.entered, indent=1) + "\n", encoding="utf-8"
+    )
+    return notes
 
 
-class _Book:
-    """The roster's lines while they are filled."""
+class _Gradebook:
+    """A mutable copy of the roster's rows, into which points are entered."""
 
     def __init__(self, roster: Roster, entered: dict[str, dict[str, list[str]]]) -> None:
-        """`entered` has what was written so far, by lesson and learner."""
+        """`entered` holds the points written by earlier runs, by lesson and learner."""
         width = max(map(len, [roster.header, *roster.rows]))
         self.header = [*roster.header, *[""] * (width - len(roster.header))]
-        self.rows = [[*map(as_text, row), *[""] * (width - len(row))] for row in roster.rows]
+        self.rows = [[*map(escape_formula, row), *[""] * (width - len(row))] for row in roster.rows]
         self.entered = entered
         self._roster = roster
-        self._decimal_mark = _decimal_mark(roster)
+        self._decimal_mark = _detect_decimal_mark(roster)
 
     def add_column(self, name: str) -> int:
-        """The number of a new column: the last, or the last but one where Brightspace marks the end of each line."""
-        place = len(self.header) - (plain(self.header[-1]) == END_OF_LINE)
-        self.header.insert(place, name)
+        """Append a column, before Brightspace's end-of-line column if there is one, and return its index."""
+        index = len(self.header) - (normalize_text(self.header[-1]) == END_OF_LINE)
+        self.header.insert(index, name)
         for row in self.rows:
-            row.insert(place, "")
-        return place
+            row.insert(index, "")
+        return index
 
-    def enter_possible(self, column: int, points: int) -> None:
-        """Say what a lesson is worth, where Canvas has a line for that."""
+    def set_points_possible(self, column: int, points: int) -> None:
+        """Enter a lesson's maximum points, if the roster has Canvas's row for them."""
         for row in self.rows:
             if row[0].strip().casefold() == POINTS_POSSIBLE:
                 row[column] = row[column] or str(points)
 
-    def enter(self, column: int, item: Counted, *, overwrite: bool) -> str:
-        """Write a learner's points in each of their rows. Returns a sentence if somebody else's points stay there."""
-        assert item.row is not None
-        points, others = as_points(item.points), []
-        written = self.entered.setdefault(item.attempt.lesson, {}).setdefault(
-            self._roster.id_of(item.row), []
+    def enter_points(self, column: int, grade: FinalGrade, *, overwrite: bool) -> str:
+        """Write a learner's points into each of their rows. Return a note if someone else's points were kept."""
+        assert grade.row is not None
+        points, foreign_values = format_points(grade.points), []
+        written = self.entered.setdefault(grade.attempt.lesson, {}).setdefault(
+            self._roster.stable_id(grade.row), []
         )
-        ours = set(map(float, written)) or set(item.seen)
-        for row in self._roster.all_rows_of(item.row):
+        known_points = set(map(float, written)) or set(grade.attempt_points)
+        for row in self._roster.rows_of_same_person(grade.row):
             cell = self.rows[row][column]
-            if cell.strip() in EMPTY or overwrite or _number(cell) in ours:
+            if cell.strip() in EMPTY_CELL_VALUES or overwrite or _parse_points(cell) in known_points:
                 self.rows[row][column] = points.replace(".", self._decimal_mark)
                 written += [points] if points not in written else []
-            elif _number(cell) != item.points:
-                others.append(cell.strip())
-        there = " and ".join(dict.fromkeys(others))
-        return f"{item.student} has {there} there and {points} here" if there else ""
+            elif _parse_points(cell) != grade.points:
+                foreign_values.append(cell.strip())
+        conflict = " and ".join(dict.fromkeys(foreign_values))
+        return f"{grade.student} has {conflict} there and {points} here" if conflict else ""
 
 
-def _decimal_mark(roster: Roster) -> str:
-    """That of the roster's own numbers. Without any, semicolons mean a spreadsheet that would take 2.5 for a date."""
+def _detect_decimal_mark(roster: Roster) -> str:
+    """Return the decimal mark that the roster's numbers use.
+
+    If it has none, a semicolon separator implies a comma: such a spreadsheet would read 2.5 as a date.
+    """
     cells = (
         cell.strip() for row in roster.rows for role, cell in zip(roster.roles, row, strict=False) if not role
     )
-    marks = {found[1] for cell in cells if (found := re.fullmatch(r"\d+([.,])\d{1,2}", cell))}
+    marks = {match[1] for cell in cells if (match := re.fullmatch(r"\d+([.,])\d{1,2}", cell))}
     return "," if marks == {","} or (not marks and roster.dialect.separator == ";") else "."
 
 
-def as_points(value: float) -> str:
-    """Points without needless zeros."""
+def format_points(value: float) -> str:
+    """Format points with up to two decimals and no trailing zeros."""
     return f"{value:.2f}".rstrip("0").rstrip(".")
 
 
-def as_text(value: str) -> str:
-    """A value that no spreadsheet takes for a formula."""
+def escape_formula(value: str) -> str:
+    """Prefix a quote if a spreadsheet would evaluate `value` as a formula."""
     is_harmless = re.fullmatch(r"[-+][\d\s.,()/%-]*", value)
-    return f"'{value}" if value[:1] in FORMULA and not is_harmless else value
+    return f"'{value}" if value[:1] in FORMULA_PREFIXES and not is_harmless else value
 
 
-def _number(cell: str) -> float | None:
-    """The points in a cell, as `2`, `2.00` or `2,00`."""
-    found = re.fullmatch(r"\s*(\d+)(?:[.,](\d+))?\s*", cell)
-    return float(f"{found[1]}.{found[2] or 0}") if found else None
+def _parse_points(cell: str) -> float | None:
+    """Parse `2`, `2.00` or `2,00`. Return None for anything else."""
+    match = re.fullmatch(r"\s*(\d+)(?:[.,](\d+))?\s*", cell)
+    return float(f"{match[1]}.{match[2] or 0}") if match else None
 
 
-def _read_entered(path: Path) -> dict[str, dict[str, list[str]]]:
+def _read_entered_points(path: Path) -> dict[str, dict[str, list[str]]]:
     try:
-        found: dict[str, dict[str, list[str]]] = json.loads(path.read_text(encoding="utf-8"))
+        entered: dict[str, dict[str, list[str]]] = json.loads(path.read_text(encoding="utf-8"))
     except (OSError, ValueError):
         return {}
-    return found
+    return entered
 
 
-def write_table(path: Path, lines: Iterable[Sequence[str]], dialect: Dialect = STANDARD) -> None:
+def write_csv(path: Path, lines: Iterable[Sequence[str]], dialect: CsvDialect = DEFAULT_DIALECT) -> None:
     path.write_bytes(dialect.encode(lines))
-
-
-# Finds the column of a gradebook for a lesson's points.
-#
-# --column 05=NAME              whatever the teacher says
-# Hands-on with psql (102)      the lesson's title; a quiz of that name is another thing
-# Lesson 05 (98765)             its number, if one column alone has it
-# Grade                         in Moodle's worksheet, which is for one assignment
-
-OF_PLATFORM = re.compile(
-    r"\(\d+\)\s*$|\[[^\]]*\]\s*(?:\|\s*\d+)?\s*$|<[^>]*>\s*$|\(real\)\s*$", re.IGNORECASE
-)
-"""What Canvas, Blackboard, Brightspace and Moodle put after an assignment's name."""
-
-
-@dataclass(slots=True)
-class Columns:
-    """Where the points of each lesson go."""
-
-    taken: dict[str, int] = field(default_factory=dict)
-    """Columns that the gradebook has."""
-    unclear: dict[str, list[str]] = field(default_factory=dict)
-    """Names of columns that might each be a lesson's."""
-
-
-def columns_for(
-    roster: Roster,
-    titles: Mapping[str, str],
-    lessons: Collection[str],
-    wanted: Mapping[str, str],
-    newest: Collection[str] = (),
-) -> Columns:
-    """The columns for some lessons. Raises RosterError if one of `wanted` isn't there.
-
-    `wanted` has names by lesson, as the teacher gives them, and `newest` the lessons that are graded now.
-    """
-    found = Columns()
-    header = {
-        number: name for number, name in enumerate(roster.header) if name and roster.roles[number] is None
-    }
-    for lesson, name in wanted.items():
-        same = [number for number, other in header.items() if plain(other) == plain(name)]
-        if not same:
-            there = ", ".join(header.values())
-            raise RosterError(f"The roster has no column “{name}” for lesson {lesson}. It has: {there}.")
-        found.taken[lesson] = same[0]
-    for claims in (_has_title, _has_number):
-        for lesson in sorted(set(lessons) - {*found.taken, *found.unclear}):
-            free = [number for number in header if number not in found.taken.values()]
-            scores = {number: claims(header[number], lesson, titles.get(lesson, "")) for number in free}
-            best = max(scores.values(), default=0)
-            columns = [number for number, score in scores.items() if score == best > 0]
-            if len(columns) == 1:
-                found.taken[lesson] = columns[0]
-            elif columns:
-                found.unclear[lesson] = [header[number] for number in columns]
-    left = [lesson for lesson in newest if lesson not in found.taken]
-    grades = [number for number, name in header.items() if _among([plain(name)], "grade")]
-    if roster.is_worksheet and len(left) == len(newest) == 1 and grades:
-        found.taken[left[0]] = grades[0]
-    return found
-
-
-def _has_title(name: str, _lesson: str, title: str) -> int:
-    """How well a column's name fits a lesson's title; 0: not at all."""
-    words, wanted = _words(name), _words(title)
-    places = range(len(words) - len(wanted) + 1)
-    start = next((place for place in places if wanted and words[place : place + len(wanted)] == wanted), None)
-    if start is None:
-        return 0
-    rest = [*words[:start], *words[start + len(wanted) :]]
-    return 0 if _among(rest, "other") else 100 - len(rest)
-
-
-def _has_number(name: str, lesson: str, _title: str) -> int:
-    """How well a column's name fits a lesson's number: `Lesson 5` is lesson 05, `Homework 5` a fifth homework."""
-    words = _words(name)
-    if _among(words, "other") or re.search(rf"(?<!\d){lesson}[.:/-]\d|\d[.:/-]{lesson}(?!\d)", name):
-        return 0
-    if lesson in words:
-        return 2 if _among(words, "lesson") or len(words) == 1 else 1
-    return 2 if str(int(lesson)) in words and _among(words, "lesson") else 0
-
-
-def _words(name: str) -> list[str]:
-    return [plain(word) for word in re.findall(r"\w+", OF_PLATFORM.sub("", name))]
-
-
-def _among(words: Iterable[str], kind: str) -> bool:
-    """Whether some are the words of a kind in words.toml."""
-    return not set(words).isdisjoint(WORDS["gradebook"][kind].split())

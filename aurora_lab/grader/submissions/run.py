@@ -1,4 +1,4 @@
-"""Grades what was handed in. What hasn't changed since the last run keeps its grades."""
+"""Grades a class's submissions, reusing the grades of those that haven't changed since the last run."""
 
 from __future__ import annotations
 
@@ -17,210 +17,250 @@ from aurora_lab.course.places import CourseError, find_places
 from aurora_lab.course.plaintext import text_to_notebook
 from aurora_lab.emulator.client.cleanup import clean_up_orphans
 from aurora_lab.emulator.runtime import ownership
-from aurora_lab.grader.far import grade_far
-from aurora_lab.grader.grade import Options
-from aurora_lab.grader.many import grade_class
+from aurora_lab.grader.batch import grade_notebooks
+from aurora_lab.grader.distributed import grade_on_dask
+from aurora_lab.grader.grade import GradeOptions
 from aurora_lab.grader.report import Submission
-from aurora_lab.grader.sandbox import choose
-from aurora_lab.grader.submissions.alike import traces_in
-from aurora_lab.grader.submissions.class_words import ClassWords
-from aurora_lab.grader.submissions.counting import exercises_of
-from aurora_lab.grader.submissions.files import File, collect, is_late, whose
-from aurora_lab.grader.submissions.kept import Grades, content_of, digest_of
-from aurora_lab.grader.submissions.layout import CATEGORY
-from aurora_lab.grader.submissions.people import Person, Roster
+from aurora_lab.grader.sandbox.factory import create_sandbox
+from aurora_lab.grader.submissions.attribution import identify_submitters, is_late
+from aurora_lab.grader.submissions.discovery import SubmittedFile, collect_submissions
+from aurora_lab.grader.submissions.folder_layout import CATEGORY_FOLDER_PATTERN
+from aurora_lab.grader.submissions.grade_store import GradeStore, content_hash, grading_digest
+from aurora_lab.grader.submissions.roster import Roster, Submitter
+from aurora_lab.grader.submissions.scoring import max_points_by_exercise
+from aurora_lab.grader.submissions.similarity import extract_fingerprints
+from aurora_lab.grader.submissions.variants import ClassVariants
 
-NO_SEED = (
+NO_SEED_MESSAGE = (
     "The clusters in this copy of the lesson have names of the learner's own. Grade with the --roster and the "
     "--seed that `handout` was given."
 )
-MERGE_MARK = re.compile(r"^(?:<{7}|>{7})(?: |$)", re.MULTILINE)
+CONFLICT_MARKER_PATTERN = re.compile(r"^(?:<{7}|>{7})(?: |$)", re.MULTILINE)
 
 
 @dataclass(frozen=True, slots=True)
-class Graded:
+class GradingSummary:
     submissions: list[Submission]
-    left_out: dict[str, str]
-    """The reason, by name."""
+    skipped: dict[str, str]
+    """The reason for each skipped file, by name."""
     failed: list[str]
-    """The names of those on which the grader has failed. That says nothing about the learner."""
-    traces: dict[str, set[bytes]]
-    """What only copies of a file share (see `alike`), by its `content`."""
+    """The names of the submissions on which the grader itself failed, through no fault of the learner."""
+    fingerprints: dict[str, set[bytes]]
+    """Each file's fingerprints for `similarity.py`, by content hash."""
 
 
-def grade_all(
+def grade_submissions(
     paths: Iterable[Path],
-    grades: Grades,
-    options: Options,
+    store: GradeStore,
+    options: GradeOptions,
     jobs: int,
     *,
-    show: Callable[[Submission, bool], None],
-    tell: Callable[[str], None],
-    machines: str = "",
+    on_result: Callable[[Submission, bool], None],
+    notify: Callable[[str], None],
+    scheduler_address: str = "",
     reports: Path | None = None,
     roster: Roster | None = None,
     seed: str = "",
-) -> Graded:
-    """Grade every submission among files, folders and zips.
+) -> GradingSummary:
+    """Grade every submission in the given files, folders and zips.
 
-    Raises TooManyFilesError, SandboxError, ElsewhereError; before anything is graded or kept also BrokenChecksError.
+    With `scheduler_address`, the workers of that Dask scheduler do the grading. `roster` and `seed` must be those
+    passed
+    to `handout` if the learners got personalized lessons. `on_result` is called with each submission and whether its
+    grades
+    were reused. After Ctrl-C, `store` has the results so far.
 
-    `machines` is the address of a Dask scheduler, whose workers grade. With the roster and the seed of `handout`, each
-    learner's lessons have words of their own.
-    `show` is told of each, and whether its grades are those of before. After Ctrl-C `grades` has what was done.
+    Raise TooManyFilesError, SandboxError or DistributedGradingError. BrokenChecksError is raised before anything is
+    graded or stored.
     """
     clean_up_orphans()
     with tempfile.TemporaryDirectory(
         prefix=ownership.temp_prefix("class"), ignore_cleanup_errors=True
     ) as name:
         scratch = Path(name)
-        collected = collect(paths, scratch, reports)
-        found: dict[str, Submission] = {}
+        collected = collect_submissions(paths, scratch, reports)
+        submissions: dict[str, Submission] = {}
         to_grade: dict[str, Submission] = {}
-        traces: dict[str, set[bytes]] = {}
+        fingerprints: dict[str, set[bytes]] = {}
 
-        def keep(graded: Submission, before: bool) -> None:
-            kept = grades.add(graded)
-            if graded.trouble and kept.results:
+        def store_result(graded: Submission, is_cached: bool) -> None:
+            stored = store.add(graded)
+            if graded.trouble and stored.results:
                 graded = replace(graded, trouble=f"{graded.trouble} The grades of before stay.")
-            found[graded.name] = graded
-            show(graded, before)
+            submissions[graded.name] = graded
+            on_result(graded, is_cached)
 
-        def done(graded: Submission) -> None:
-            begun = to_grade[graded.name]
-            results = words.noted(people[begun.name], graded.results) if words else graded.results
-            keep(replace(begun, sandbox=graded.sandbox, results=results, trouble=graded.trouble), False)
-
-        words = ClassWords(find_places(), roster, seed) if roster and seed else None
-        people: dict[str, Person] = {}
-        taken_up = []
-        for kept in grades.all():
-            exercises_of(kept.lesson)  # the gradebook needs them, too
-        for number, (file, named) in enumerate(
-            zip(collected.files, whose(collected.files, roster), strict=True)
-        ):
-            known = None if named.name else grades.before(file.name)
-            if known and CATEGORY.fullmatch(known.student):  # earlier releases took `late/` for a learner
-                known = None
-            person = Person(known.student, known.student_id, known.feedback) if known else named
-            people[file.name] = person
-            place = scratch / str(number)
-            taken_up.append(
-                _take_up(file, person, grades, place, words=words, lesson=options.lesson, traces=traces)
+        def on_graded(graded: Submission) -> None:
+            submission = to_grade[graded.name]
+            results = (
+                variants.flag_classmate_names(people[submission.name], graded.results)
+                if variants
+                else graded.results
             )
-        for before, begun, path in taken_up:
-            if path is None:
-                keep(begun, before)
-            else:
-                found[begun.name] = to_grade[str(path)] = begun
+            store_result(
+                replace(submission, sandbox=graded.sandbox, results=results, trouble=graded.trouble), False
+            )
 
-        if to_grade and machines:
-            grade_far(machines, [Path(path) for path in to_grade], options, done, tell)
+        variants = ClassVariants(find_places(), roster, seed) if roster and seed else None
+        people: dict[str, Submitter] = {}
+        prepared = []
+        for stored in store.all_submissions():
+            max_points_by_exercise(
+                stored.lesson
+            )  # fail early if these checks are broken, since the gradebook needs them
+        for number, (file, submitter) in enumerate(
+            zip(collected.files, identify_submitters(collected.files, roster), strict=True)
+        ):
+            previous = None if submitter.name else store.find_previous(file.name)
+            if previous and CATEGORY_FOLDER_PATTERN.fullmatch(
+                previous.student
+            ):  # earlier releases took `late/` for a learner
+                previous = None
+            person = (
+                Submitter(previous.student, previous.student_id, previous.feedback) if previous else submitter
+            )
+            people[file.name] = person
+            copy_folder = scratch / str(number)
+            prepared.append(
+                _prepare_submission(
+                    file,
+                    person,
+                    store,
+                    copy_folder,
+                    variants=variants,
+                    lesson=options.lesson,
+                    fingerprints=fingerprints,
+                )
+            )
+        for is_cached, submission, path in prepared:
+            if path is None:
+                store_result(submission, is_cached)
+            else:
+                submissions[submission.name] = to_grade[str(path)] = submission
+
+        if to_grade and scheduler_address:
+            grade_on_dask(scheduler_address, [Path(path) for path in to_grade], options, on_graded, notify)
         elif to_grade:
-            sandbox = choose(options.sandbox)
+            sandbox = create_sandbox(options.sandbox)
             sandbox.close()
-            tell(f"Each notebook is graded {sandbox.says}.")
+            notify(f"Each notebook is graded {sandbox.description}.")
             options = replace(options, sandbox=sandbox.level)
 
-            def late(paths: Sequence[Path]) -> None:
+            def on_retry(paths: Sequence[Path]) -> None:
                 names = ", ".join(to_grade[str(path)].name for path in paths)
-                tell(f"These ran out of time, and are tried again, each alone and with more of it: {names}.")
+                notify(
+                    f"These ran out of time, and are tried again, each alone and with more of it: {names}."
+                )
 
-            grade_class([Path(path) for path in to_grade], options, jobs, done, late)
-        failed = [begun.name for begun in to_grade.values() if found[begun.name].trouble]
-        return Graded(list(found.values()), collected.left_out, failed, traces)
+            grade_notebooks([Path(path) for path in to_grade], options, jobs, on_graded, on_retry)
+        failed = [submission.name for submission in to_grade.values() if submissions[submission.name].trouble]
+        return GradingSummary(list(submissions.values()), collected.skipped, failed, fingerprints)
 
 
-def _take_up(
-    file: File,
-    person: Person,
-    grades: Grades,
-    place: Path,
+def _prepare_submission(
+    file: SubmittedFile,
+    person: Submitter,
+    store: GradeStore,
+    copy_folder: Path,
     *,
-    words: ClassWords | None,
+    variants: ClassVariants | None,
     lesson: str,
-    traces: dict[str, set[bytes]],
+    fingerprints: dict[str, set[bytes]],
 ) -> tuple[bool, Submission, Path | None]:
-    """Whether it has grades already; the submission, as far as it's known; and a copy, if it has to be graded.
+    """Return whether the file's grades are cached, its submission so far, and a copy if it needs grading.
 
-    `traces` gets those of its file. Raises BrokenChecksError.
+    Add the file's entry to `fingerprints`. Raise BrokenChecksError.
     """
-    begun = Submission(
-        file.name, student=person.name, student_id=person.id, late=is_late(file), feedback=person.feedback
+    submission = Submission(
+        file.name,
+        student=person.name,
+        student_id=person.id,
+        late=is_late(file),
+        feedback=person.feedback_path,
     )
     try:
         stat = file.path.stat()
         content = file.path.read_bytes() if stat.st_size <= notebooks.MAX_NOTEBOOK_BYTES else b""
     except OSError as error:
-        return False, replace(begun, trouble=f"It cannot be read ({error.strerror})."), None
+        return False, replace(submission, trouble=f"It cannot be read ({error.strerror})."), None
     handed_in = datetime.fromtimestamp(stat.st_mtime).astimezone().isoformat(timespec="seconds")
-    begun = replace(begun, handed_in=handed_in, content=content_of(content))
-    traces[begun.content] = traces_in(content)
-    trouble = number = key = ""
-    same = grades.same(file.name, content, person)
-    if same is None or lesson not in ("", same.lesson) or (words and words.differ(same.lesson)):
+    submission = replace(submission, handed_in=handed_in, content=content_hash(content))
+    fingerprints[submission.content] = extract_fingerprints(content)
+    problem = number = key = ""
+    cached = store.find_unchanged(file.name, content, person)
+    if (
+        cached is None
+        or lesson not in ("", cached.lesson)
+        or (variants and variants.is_personalized(cached.lesson))
+    ):
         try:
-            notebook = _read(file.path)
+            notebook = _read_notebook(file.path)
             number = lesson or detect_lesson(notebook, file.name)
-            if (own := detect_lesson(notebook)) not in ("", number):
-                begun = replace(begun, contains=own)
-            key = _key(notebook, number, person, words)
-            same = grades.same(file.name, content + key.encode(), person)
+            if (actual_lesson := detect_lesson(notebook)) not in ("", number):
+                submission = replace(submission, contains=actual_lesson)
+            key = _variant_key(notebook, number, person, variants)
+            cached = store.find_unchanged(file.name, content + key.encode(), person)
         except NotebookError as error:
-            trouble = _trouble(file, content, error)
+            problem = _describe_read_error(file, content, error)
         except CourseError:
-            trouble = "It does not say of which lesson it is. Name the lesson with --lesson."
-    if same is not None and lesson in ("", same.lesson):
-        same = replace(same, student=begun.student, student_id=begun.student_id, feedback=begun.feedback)
-        return True, replace(same, late=begun.late, content=begun.content), None
-    if trouble:
-        return False, replace(begun, trouble=trouble), None
-    exercises_of(number)  # broken checks are named now, and not when others have been graded
+            problem = "It does not say of which lesson it is. Name the lesson with --lesson."
+    if cached is not None and lesson in ("", cached.lesson):
+        cached = replace(
+            cached, student=submission.student, student_id=submission.student_id, feedback=submission.feedback
+        )
+        return True, replace(cached, late=submission.late, content=submission.content), None
+    if problem:
+        return False, replace(submission, trouble=problem), None
+    max_points_by_exercise(number)  # report broken checks now, not after other files have been graded
     # The name tells the grader which lesson it is.
-    place.mkdir()
-    copy = place / submission_file_name(number, key)
-    copy.write_bytes(notebooks.dumps(notebook).encode() if _is_text(file.path) else content)
-    return False, replace(begun, digest=digest_of(content + key.encode(), number)), copy
+    copy_folder.mkdir()
+    copy = copy_folder / submission_file_name(number, key)
+    copy.write_bytes(notebooks.dumps(notebook).encode() if _is_text_lesson(file.path) else content)
+    return False, replace(submission, digest=grading_digest(content + key.encode(), number)), copy
 
 
-def _trouble(file: File, content: bytes, error: NotebookError) -> str:
-    """Why a file can't be graded, by the name that its owner knows: one from a zip has another here."""
-    own = Path(file.name).name
+def _describe_read_error(file: SubmittedFile, content: bytes, error: NotebookError) -> str:
+    """Explain why a file can't be graded, using its original name rather than that of an unzipped copy."""
+    original_name = Path(file.name).name
     text = content.replace(b"\0", b"").decode(errors="replace").replace("\r\n", "\n")  # it may be UTF-16
-    if not _is_text(file.path) and (mark := MERGE_MARK.search(text)):
-        line = text.count("\n", 0, mark.start()) + 1
+    if not _is_text_lesson(file.path) and (marker := CONFLICT_MARKER_PATTERN.search(text)):
+        line = text.count("\n", 0, marker.start()) + 1
         return (
-            f"{own} has merge marks from git, the first in line {line}. In a text editor, keep one side of each "
+            f"{original_name} has merge marks from git, the first in line {line}. In a text editor, keep one "
+            "side of each "
             "conflict, remove the marks, and hand it in again."
         )
-    return str(error).replace(str(file.path), file.name).replace(file.path.name, own)
+    return str(error).replace(str(file.path), file.name).replace(file.path.name, original_name)
 
 
-def _key(notebook: Notebook, lesson: str, person: Person, words: ClassWords | None) -> str:
-    """The key of the words in a notebook (see `own_words`). Raises NotebookError, CourseError if it can't be graded."""
-    if (night := read_shift_seed(notebook)) is not None:
-        if words is not None:
-            words.look_at_night(person, night, notebook)
+def _variant_key(notebook: Notebook, lesson: str, person: Submitter, variants: ClassVariants | None) -> str:
+    """Return the key of the notebook's personalized variant, or "" for the original.
+
+    Raise NotebookError or CourseError if it can't be graded.
+    """
+    if (shift_seed := read_shift_seed(notebook)) is not None:
+        if variants is not None:
+            variants.validate_shift_owner(person, shift_seed, notebook)
         return ""
     find_places().notebook_path(lesson)
     if not notebook.cells:
         raise NotebookError("It is empty.")
-    if words is not None:
-        return words.key_for(person, lesson, notebook)
+    if variants is not None:
+        return variants.resolve_key(person, lesson, notebook)
     if notebook.metadata.get(VARIANT_METADATA_KEY):
-        raise NotebookError(NO_SEED)
+        raise NotebookError(NO_SEED_MESSAGE)
     return ""
 
 
-def _is_text(path: Path) -> bool:
+def _is_text_lesson(path: Path) -> bool:
     return path.suffix.lower() == ".py"
 
 
-def _read(path: Path) -> Notebook:
-    """The notebook in a file, which may be a lesson as text. Raises NotebookError."""
+def _read_notebook(path: Path) -> Notebook:
+    """Read a notebook or a lesson as text. Raise NotebookError."""
     if path.stat().st_size == 0:
         raise NotebookError("It is empty.")
-    if not _is_text(path):
+    if not _is_text_lesson(path):
         return notebooks.read(path)
     try:
         return text_to_notebook(notebooks.decode_text(path.read_bytes()))

@@ -1,6 +1,6 @@
-"""Lets what a team has handed in count for each member, whoever of them has handed it in.
+"""Credits a team's submission to all its members, whichever of them submitted it.
 
-Teams change from lesson to lesson. So the folder of the reports remembers those of each lesson, in `teams.json`.
+Teams can change between lessons, so each lesson's teams are stored in `teams.json` in the reports folder.
 """
 
 from __future__ import annotations
@@ -12,38 +12,41 @@ from dataclasses import replace
 from pathlib import Path
 
 from aurora_lab.grader.report import Submission
-from aurora_lab.grader.submissions.people import WORDS, Person, Roster, RosterError, plain, read_roster
+from aurora_lab.grader.submissions.column_roles import KEYWORDS, normalize_text
+from aurora_lab.grader.submissions.roster import Roster, RosterError, Submitter, read_roster
 
-FILE = "teams.json"
-Members = Mapping[str, Sequence[Sequence[str]]]
-"""The name and the id of each member, by the team's name."""
+TEAMS_FILE = "teams.json"
+TeamMembers = Mapping[str, Sequence[Sequence[str]]]
+"""The name and id of each member, by team name."""
 
 
-def read_teams(path: Path, roster: Roster) -> Members:
-    """The teams in a list with a line for each learner. Raises RosterError."""
-    listed = read_roster(path)
-    header = [plain(name) for name in listed.header]
-    column = next((header.index(word) for word in WORDS["teams"]["team"].split() if word in header), None)
+def read_teams(path: Path, roster: Roster) -> TeamMembers:
+    """Read the teams from a CSV file with a row for each learner. Raise RosterError."""
+    team_list = read_roster(path)
+    header = [normalize_text(name) for name in team_list.header]
+    column = next((header.index(word) for word in KEYWORDS["teams"]["team"].split() if word in header), None)
     if column is None:
-        raise RosterError(f"{path} has no column called team or group. It has: {', '.join(listed.header)}.")
-    team_of: dict[int, str] = {}
-    for number, cells in enumerate(listed.rows):
+        raise RosterError(
+            f"{path} has no column called team or group. It has: {', '.join(team_list.header)}."
+        )
+    team_by_row: dict[int, str] = {}
+    for number, cells in enumerate(team_list.rows):
         if not (team := "".join(cells[column : column + 1]).strip()):
             continue
-        name = listed.name_of(number)
-        row = roster.row_of(Person(name, listed.id_of(number)))
+        name = team_list.display_name(number)
+        row = roster.find_row(Submitter(name, team_list.stable_id(number)))
         if row is None:
             raise RosterError(
                 f"{path} has {name} in {team}, but the roster has nobody like that, or several."
             )
-        if plain(team_of.setdefault(row, team)) != plain(team):
+        if normalize_text(team_by_row.setdefault(row, team)) != normalize_text(team):
             raise RosterError(
-                f"{path} has {name} in {team_of[row]} and in {team}. Leave one of the two lines."
+                f"{path} has {name} in {team_by_row[row]} and in {team}. Leave one of the two lines."
             )
-    spelt = {plain(team): team for team in reversed(team_of.values())}
+    first_spelling = {normalize_text(team): team for team in reversed(team_by_row.values())}
     teams = defaultdict(list)
-    for row, team in team_of.items():
-        teams[spelt[plain(team)]].append([roster.name_of(row), roster.id_of(row)])
+    for row, team in team_by_row.items():
+        teams[first_spelling[normalize_text(team)]].append([roster.display_name(row), roster.stable_id(row)])
     return dict(teams)
 
 
@@ -51,69 +54,76 @@ class Teams:
     """The teams of each lesson."""
 
     def __init__(self, folder: Path | None, roster: Roster | None) -> None:
-        """Load those that a folder remembers. Raises RosterError."""
+        """Load the teams stored in `folder`. Raise RosterError if they can't be read."""
         self._folder, self._roster = folder, roster
-        self._members: dict[str, Members] = {}
+        self._members: dict[str, TeamMembers] = {}
         self._by_row: dict[tuple[str, int | None], str] = {}
         self._by_name: dict[tuple[str, str], str] = {}
-        if folder is None or not (folder / FILE).exists():
+        if folder is None or not (folder / TEAMS_FILE).exists():
             return
         try:
-            self._members = json.loads((folder / FILE).read_text(encoding="utf-8"))
-            self._index()
+            self._members = json.loads((folder / TEAMS_FILE).read_text(encoding="utf-8"))
+            self._build_indexes()
         except (OSError, ValueError, TypeError, AttributeError) as error:
             raise RosterError(
-                f"The teams in {folder / FILE} cannot be read ({error}). Remove that file, and name them with --teams."
+                f"The teams in {folder / TEAMS_FILE} cannot be read ({error}). Remove that file, and name them "
+                "with --teams."
             ) from error
 
-    def choose(self, lessons: Iterable[str], members: Members) -> None:
-        """Let these be the teams of some lessons from now on. Raises OSError."""
+    def set_teams(self, lessons: Iterable[str], members: TeamMembers) -> None:
+        """Set and store the teams of `lessons`. Raise OSError."""
         assert self._folder is not None
         self._members |= dict.fromkeys(lessons, members)
-        self._index()
-        (self._folder / FILE).write_text(json.dumps(self._members, indent=1) + "\n", encoding="utf-8")
+        self._build_indexes()
+        (self._folder / TEAMS_FILE).write_text(json.dumps(self._members, indent=1) + "\n", encoding="utf-8")
 
-    def of(self, item: Submission) -> str:
-        """The team of a hand-in that is a member's, or has the team's own name. Empty if there is none."""
-        if (row := self._row(item.student, item.student_id)) is not None:
-            return self._by_row.get((item.lesson, row), "")
-        return self._by_name.get((item.lesson, plain(item.student)), "")
+    def find_team(self, submission: Submission) -> str:
+        """Return the team that a submission belongs to, by its learner or the team's name, or "" if none."""
+        if (row := self._find_row(submission.student, submission.student_id)) is not None:
+            return self._by_row.get((submission.lesson, row), "")
+        return self._by_name.get((submission.lesson, normalize_text(submission.student)), "")
 
-    def for_each_member(self, item: Submission) -> list[Submission]:
-        """A hand-in as if each member of its team had handed it in."""
-        if not (team := self.of(item)):
-            return [item]
-        own = self._row(item.student, item.student_id)
-        members = sorted(self._members[item.lesson][team], key=lambda member: self._row(*member) != own)
+    def copies_for_members(self, submission: Submission) -> list[Submission]:
+        """Return a copy of the submission for each member of its team."""
+        if not (team := self.find_team(submission)):
+            return [submission]
+        submitter_row = self._find_row(submission.student, submission.student_id)
+        members = sorted(
+            self._members[submission.lesson][team],
+            key=lambda member: self._find_row(*member) != submitter_row,
+        )
         return [
             replace(
-                item,
-                name=f"{item.name} ({team})",
-                place=f"{item.place} {number}",
+                submission,
+                name=f"{submission.name} ({team})",
+                place=f"{submission.place} {number}",
                 student=name,
                 student_id=student_id,
-                feedback="" if number else item.feedback,  # a platform has one place for it
+                feedback=""
+                if number
+                else submission.feedback,  # a platform accepts only one feedback file per submission
             )
             for number, (name, student_id) in enumerate(members)
         ]
 
-    def notes(self, lessons: Iterable[str]) -> list[str]:
-        """How large the teams are: a column with the sections of a class would show here."""
+    def describe_team_sizes(self, lessons: Iterable[str]) -> list[str]:
+        """Return a note on each lesson's team sizes, which reveals a column that lists class sections instead."""
         sizes = {lesson: [*map(len, self._members.get(lesson, {}).values())] for lesson in sorted(lessons)}
         return [
-            f"In lesson {lesson}, a hand-in counts for the whole team. Teams: {len(each)}, the largest of {max(each)}."
-            for lesson, each in sizes.items()
-            if each
+            f"In lesson {lesson}, a hand-in counts for the whole team. Teams: {len(team_sizes)}, the largest of "
+            f"{max(team_sizes)}."
+            for lesson, team_sizes in sizes.items()
+            if team_sizes
         ]
 
-    def _index(self) -> None:
+    def _build_indexes(self) -> None:
         teams = [(lesson, *team) for lesson, members in self._members.items() for team in members.items()]
-        everybody = sorted({tuple(each) for _, _, members in teams for each in members})
-        self._list = self._roster or Roster(["name", "id"], everybody)
-        self._by_name = {(lesson, plain(team)): team for lesson, team, _ in teams}
+        everybody = sorted({tuple(member) for _, _, members in teams for member in members})
+        self._member_roster = self._roster or Roster(["name", "id"], everybody)
+        self._by_name = {(lesson, normalize_text(team)): team for lesson, team, _ in teams}
         self._by_row = {
-            (lesson, self._row(*each)): team for lesson, team, members in teams for each in members
+            (lesson, self._find_row(*member)): team for lesson, team, members in teams for member in members
         }
 
-    def _row(self, name: str, student_id: str) -> int | None:
-        return self._list.row_of(Person(name, student_id)) if self._members else None
+    def _find_row(self, name: str, student_id: str) -> int | None:
+        return self._member_roster.find_row(Submitter(name, student_id)) if self._members else None

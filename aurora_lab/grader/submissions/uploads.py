@@ -1,8 +1,9 @@
-"""Packs a class's courses into one file, from which a learning platform gives each learner their own.
+"""Packs a class's personalized courses into one zip, from which a learning platform gives each learner theirs.
 
-Moodle, Canvas and ILIAS take feedback for everybody this way, and a course is a file like any other. A file's name says
-whose it is. Only the platform knows these names: they come from Moodle's grading worksheet, or from the zip of an
-assignment.
+Moodle, Canvas and ILIAS accept such a zip of feedback files, and a course can be one of them. A file's name
+identifies
+its learner. The platform chooses these names, so they are read from Moodle's grading worksheet or an assignment's
+zip.
 """
 
 from __future__ import annotations
@@ -12,61 +13,80 @@ from io import BytesIO
 from pathlib import Path
 from zipfile import ZIP_DEFLATED, BadZipFile, ZipFile
 
-from aurora_lab.grader.submissions.files import FEEDBACK, File, moodle_place, whose
-from aurora_lab.grader.submissions.people import NUMBERED, Person, Roster, RosterError, read_roster
+from aurora_lab.grader.submissions.attribution import FEEDBACK_FILE, identify_submitters, moodle_feedback_path
+from aurora_lab.grader.submissions.discovery import SubmittedFile
+from aurora_lab.grader.submissions.roster import (
+    PARTICIPANT_PATTERN,
+    Roster,
+    RosterError,
+    Submitter,
+    read_roster,
+)
 
-COURSE = "course.zip"
+COURSE_ZIP_NAME = "course.zip"
 
 
-def places_on_platform(like: Path, roster: Roster) -> dict[int, str]:
-    """Where a platform looks for each learner's file, by the roster's rows. Raises OSError, RosterError.
+def read_upload_paths(export_file: Path, roster: Roster) -> dict[int, str]:
+    """Return the path at which the platform expects each learner's file, by roster row.
 
-    `like` is what the platform exports for an assignment: a worksheet or a zip.
+    `export_file` is the platform's worksheet or zip for an assignment. Raise OSError or RosterError.
     """
-    places = _in_zip(like, roster) if like.suffix.lower() == ".zip" else _in_worksheet(like, roster)
-    if not places:
+    upload_paths = (
+        _paths_from_zip(export_file, roster)
+        if export_file.suffix.lower() == ".zip"
+        else _paths_from_worksheet(export_file, roster)
+    )
+    if not upload_paths:
         raise RosterError(
-            f"{like} names nobody of the class. It has to be Moodle's grading worksheet, or the zip of what was handed "
+            f"{export_file} names nobody of the class. It has to be Moodle's grading worksheet, or the zip of "
+            "what was handed "
             "in for an assignment."
         )
-    return places
+    return upload_paths
 
 
-def zip_for_platform(courses: Mapping[int, Path], places: Mapping[int, str], target: Path) -> None:
-    """Write a zip with the course of each learner who has a place. Raises OSError."""
+def write_upload_zip(courses: Mapping[int, Path], upload_paths: Mapping[int, str], target: Path) -> None:
+    """Write a zip with the course of each learner who has an upload path. Raise OSError."""
     with ZipFile(target, "w") as archive:
         for row, folder in courses.items():
-            if place := places.get(row):
-                archive.writestr(place.partition("/")[2].removesuffix(FEEDBACK) + COURSE, _zipped(folder))
+            if upload_path := upload_paths.get(row):
+                archive.writestr(
+                    upload_path.partition("/")[2].removesuffix(FEEDBACK_FILE) + COURSE_ZIP_NAME,
+                    _zip_folder(folder),
+                )
 
 
-def _in_zip(path: Path, roster: Roster) -> dict[int, str]:
+def _paths_from_zip(path: Path, roster: Roster) -> dict[int, str]:
     try:
         with ZipFile(path) as archive:
             names = [f"{name}x" if name.endswith("/") else name for name in archive.namelist()]
     except BadZipFile as error:
         raise RosterError(f"{path} cannot be read ({error}).") from error
-    people = whose([File(name, Path(name), name, path.absolute()) for name in names], roster)
+    people = identify_submitters(
+        [SubmittedFile(name, Path(name), name, path.absolute()) for name in names], roster
+    )
     return {
-        row: person.feedback
+        row: person.feedback_path
         for person in people
-        if person.feedback and (row := roster.row_of(person)) is not None
+        if person.feedback_path and (row := roster.find_row(person)) is not None
     }
 
 
-def _in_worksheet(path: Path, roster: Roster) -> dict[int, str]:
-    sheet, places = read_roster(path), {}
-    for number in sheet.people():
-        name = sheet.name_of(number)
-        row = roster.row_of(Person(name, sheet.id_of(number)))
-        found = next(filter(None, map(NUMBERED.fullmatch, map(str.strip, sheet.rows[number]))), None)
-        if row is not None and found:
-            places[row] = moodle_place(name, found[1])
-    return places
+def _paths_from_worksheet(path: Path, roster: Roster) -> dict[int, str]:
+    sheet, upload_paths = read_roster(path), {}
+    for number in sheet.person_rows():
+        name = sheet.display_name(number)
+        row = roster.find_row(Submitter(name, sheet.stable_id(number)))
+        match = next(
+            filter(None, map(PARTICIPANT_PATTERN.fullmatch, map(str.strip, sheet.rows[number]))), None
+        )
+        if row is not None and match:
+            upload_paths[row] = moodle_feedback_path(name, match[1])
+    return upload_paths
 
 
-def _zipped(folder: Path) -> bytes:
-    """A folder as a zip, with its own name at the top."""
+def _zip_folder(folder: Path) -> bytes:
+    """Return a zip whose top-level entry is `folder`."""
     content = BytesIO()
     with ZipFile(content, "w", ZIP_DEFLATED) as archive:
         for path in sorted(folder.rglob("*")):

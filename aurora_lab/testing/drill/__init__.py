@@ -1,1 +1,1 @@
-"""The drill: breaks a cluster while a program writes to it, and says how the program took it."""
+"""The failover drill: injects faults while a program writes to a cluster, and reports how the program coped."""

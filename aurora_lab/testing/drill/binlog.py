@@ -1,6 +1,7 @@
-"""The drill's recorder for Aurora MySQL: it reads the binary log, which has each row before and after its change.
+"""The drill's recorder for Aurora MySQL. It reads the binlog, which has each row before and after a change.
 
-Nothing is added to the program's database. The performance schema counts its statements and errors, where it's on.
+It adds nothing to the program's database. Statement and error counts come from the performance schema, if that is
+enabled.
 """
 
 from __future__ import annotations
@@ -24,63 +25,63 @@ from aurora_lab.emulator.dataplane.mysql.binlog import list_binlog_files
 from aurora_lab.emulator.runtime.mysql.binaries import ensure_mysql_binaries
 from aurora_lab.emulator.runtime.timeouts import load_factor, wait_until
 from aurora_lab.testing.cluster import MySqlCluster
-from aurora_lab.testing.drill.evidence import (
-    ANSWER_SECONDS,
-    MOST_NOTES,
-    MOST_ROWS,
-    WATCHER,
+from aurora_lab.testing.drill.recorder import (
+    MAX_COMPARED_ROWS,
+    MAX_RECORDS,
+    RECORDER_USER,
+    TRANSACTION_WAIT_SECONDS,
     Recorder,
-    Refusals,
-    Row,
+    RefusalCounter,
+    RowChange,
 )
-from aurora_lab.testing.pulse import PATIENCE_SECONDS, DrillPulse, Session, longest_gap
+from aurora_lab.testing.write_probe import PROBE_TIMEOUT_SECONDS, DrillProbe, ProbeSession, longest_gap
 
-OWN_SCHEMAS = "('mysql', 'sys', 'performance_schema', 'information_schema')"
-COLUMNS = f"""
+SYSTEM_SCHEMAS = "('mysql', 'sys', 'performance_schema', 'information_schema')"
+COLUMNS_SQL = f"""
 SELECT table_schema, table_name, column_name, column_type LIKE '%unsigned%', column_key IN ('PRI', 'UNI')
     OR extra <> '' OR data_type IN ('datetime', 'timestamp', 'time')
-FROM information_schema.columns WHERE table_schema NOT IN {OWN_SCHEMAS} ORDER BY ordinal_position"""
-UNIQUE = f"""
+FROM information_schema.columns WHERE table_schema NOT IN {SYSTEM_SCHEMAS} ORDER BY ordinal_position"""
+UNIQUE_INDEXES_SQL = f"""
 SELECT table_name, index_name, column_name FROM information_schema.statistics
-WHERE NOT non_unique AND column_name IS NOT NULL AND table_schema NOT IN {OWN_SCHEMAS}"""
-SESSIONS = "SELECT id FROM information_schema.processlist WHERE user = %s AND state LIKE %s"
-BETWEEN_STATEMENTS = """
+WHERE NOT non_unique AND column_name IS NOT NULL AND table_schema NOT IN {SYSTEM_SCHEMAS}"""
+SESSIONS_SQL = "SELECT id FROM information_schema.processlist WHERE user = %s AND state LIKE %s"
+IDLE_IN_TRANSACTION_SQL = """
 SELECT processlist_id FROM performance_schema.threads
 JOIN performance_schema.metadata_locks ON owner_thread_id = thread_id
 WHERE processlist_user = %s AND processlist_command = 'Sleep' AND lock_type = 'SHARED_WRITE'"""
-"""Sessions that have written, and not committed yet."""
-ERRORS = """
+"""Selects idle sessions that have written but not yet committed."""
+ERROR_COUNTS_SQL = """
 SELECT error_number, sum_error_raised FROM performance_schema.events_errors_summary_global_by_error
 WHERE error_number IN (1290, 1836, 1045)"""
-ACCESS_DENIED = 1045
-STATEMENTS = """
+ER_ACCESS_DENIED_ERROR = 1045
+STATEMENT_COUNTS_SQL = """
 SELECT digest_text, count_star - sum_errors FROM performance_schema.events_statements_summary_by_digest
 WHERE schema_name = %s
 UNION ALL SELECT sql_text, count_execute - sum_errors FROM performance_schema.prepared_statements_instances"""
-DELAY = "SET GLOBAL binlog_group_commit_sync_delay = %s"
-LONGEST_DELAY = 1_000_000
-FIRST_EVENT = 4
+SET_SYNC_DELAY_SQL = "SET GLOBAL binlog_group_commit_sync_delay = %s"
+MAX_SYNC_DELAY_MICROSECONDS = 1_000_000
+FIRST_EVENT_POSITION = 4
 
-BEGINS = re.compile(r"#\d{6} .*\tGTID\t.*\timmediate_commit_timestamp=(\d+)")
-SESSION = re.compile(r"#\d{6} .*\tQuery\tthread_id=(\d+)")
-ENDS = re.compile(r"#\d{6} .* end_log_pos (\d+) .*\tXid = ")
-ALTERS = re.compile(r"(?!#).*\b(alter|drop|rename)\s+table\b", re.IGNORECASE)
-CHANGE = re.compile(r"### (INSERT|UPDATE|DELETE)(?: INTO| FROM)? `(.*)`\.`(.*)`$")
-VALUE = re.compile(r"###   @\d+=(.*)")
-NEGATIVE = re.compile(r"(-\d+) \((\d+)\)")
-"""The log doesn't say whether a number has a sign, so both are printed."""
+GTID_EVENT = re.compile(r"#\d{6} .*\tGTID\t.*\timmediate_commit_timestamp=(\d+)")
+QUERY_EVENT = re.compile(r"#\d{6} .*\tQuery\tthread_id=(\d+)")
+XID_EVENT = re.compile(r"#\d{6} .* end_log_pos (\d+) .*\tXid = ")
+TABLE_DDL_LINE = re.compile(r"(?!#).*\b(alter|drop|rename)\s+table\b", re.IGNORECASE)
+ROW_CHANGE_LINE = re.compile(r"### (INSERT|UPDATE|DELETE)(?: INTO| FROM)? `(.*)`\.`(.*)`$")
+COLUMN_VALUE_LINE = re.compile(r"###   @\d+=(.*)")
+SIGNED_AND_UNSIGNED = re.compile(r"(-\d+) \((\d+)\)")
+"""The binlog doesn't record whether a number is signed, so `mysqlbinlog` prints both values."""
 
 
 @dataclass(slots=True)
-class Note:
-    """A row's change. Its values are as `mysqlbinlog` prints them, in the order of the columns."""
+class RowEvent:
+    """One changed row. The values are in column order, as `mysqlbinlog` prints them."""
 
-    at: float
+    committed_at: float
     transaction: str
     session: int
     operation: str
     schema: str
-    place: str
+    table: str
     before: list[str] = field(default_factory=list)
     after: list[str] = field(default_factory=list)
 
@@ -94,307 +95,343 @@ class Column:
 
 @dataclass(frozen=True, slots=True)
 class Transaction:
-    at: float
-    end: int
-    """The position after it in the file; 0 for a statement that changes tables."""
-    notes: list[Note]
+    committed_at: float
+    end_position: int
+    """The file position after the transaction, or 0 for a DDL statement."""
+    events: list[RowEvent]
 
 
-def transactions(lines: Iterable[str]) -> Iterator[Transaction]:
-    """Each whole transaction in what `mysqlbinlog --verbose` prints."""
-    notes: list[Note] = []
+def parse_transactions(lines: Iterable[str]) -> Iterator[Transaction]:
+    """Yield each complete transaction in the output of `mysqlbinlog --verbose`."""
+    events: list[RowEvent] = []
     values: list[str] = []
-    at, session = "", 0
+    commit_timestamp, session = "", 0
     for line in lines:
-        if found := VALUE.match(line):
-            values.append(found[1])
-        elif line in ("### SET", "### WHERE") and notes:
-            values = notes[-1].after if line == "### SET" else notes[-1].before
-        elif found := CHANGE.match(line):
-            operation, schema, place = (name.replace("``", "`") for name in found.groups())
-            notes.append(Note(int(at) / 1e6, f"{at} {session}", session, operation, schema, place))
-        elif found := BEGINS.match(line):
-            at, notes = found[1], []
-        elif found := SESSION.match(line):
-            session = int(found[1])
-        elif found := ENDS.match(line):
-            yield Transaction(
-                int(at) / 1e6, int(found[1]), [note for note in notes if note.schema != "mysql"]
+        if match := COLUMN_VALUE_LINE.match(line):
+            values.append(match[1])
+        elif line in ("### SET", "### WHERE") and events:
+            values = events[-1].after if line == "### SET" else events[-1].before
+        elif match := ROW_CHANGE_LINE.match(line):
+            operation, schema, table = (name.replace("``", "`") for name in match.groups())
+            events.append(
+                RowEvent(
+                    int(commit_timestamp) / 1e6,
+                    f"{commit_timestamp} {session}",
+                    session,
+                    operation,
+                    schema,
+                    table,
+                )
             )
-        elif ALTERS.match(line) and at:
-            yield Transaction(int(at) / 1e6, 0, [])
+        elif match := GTID_EVENT.match(line):
+            commit_timestamp, events = match[1], []
+        elif match := QUERY_EVENT.match(line):
+            session = int(match[1])
+        elif match := XID_EVENT.match(line):
+            yield Transaction(
+                int(commit_timestamp) / 1e6,
+                int(match[1]),
+                [event for event in events if event.schema != "mysql"],
+            )
+        elif TABLE_DDL_LINE.match(line) and commit_timestamp:
+            yield Transaction(int(commit_timestamp) / 1e6, 0, [])
 
 
-def value_of(printed: str, *, unsigned: bool = False) -> Any:
+def parse_column_value(printed: str, *, unsigned: bool = False) -> Any:
     if printed.startswith("'"):
         raw = printed[1:-1].encode(errors="surrogateescape")
         return re.sub(rb"\\x(..)", lambda code: bytes.fromhex(code[1].decode()), raw).decode(errors="replace")
-    if both := NEGATIVE.fullmatch(printed):
-        return int(both[2 if unsigned else 1])
-    for kind in (int, float):
+    if match := SIGNED_AND_UNSIGNED.fullmatch(printed):
+        return int(match[2 if unsigned else 1])
+    for number_type in (int, float):
         with suppress(ValueError):
-            return kind(printed)
+            return number_type(printed)
     return None if printed == "NULL" else printed
 
 
-class Binlog(Recorder):
+class BinlogRecorder(Recorder):
     def __init__(self, cluster: MySqlCluster) -> None:
         self._cluster = cluster
         self._password = secrets.token_hex(12)
-        self._notes: list[Note] = []
-        self._file, self._position = Path(), FIRST_EVENT
-        self._altered = 0.0
-        """When the columns of a table may last have changed."""
+        self._events: list[RowEvent] = []
+        self._file, self._position = Path(), FIRST_EVENT_POSITION
+        self._last_ddl_time = 0.0
+        """The latest time at which a table's columns may have changed."""
 
-    def _ask(self, sql: str, *values: Any) -> list[list[Any]]:
-        return self._cluster.administrate(self._cluster.roles()[0], sql, *values)
+    def _query_writer(self, sql: str, *values: Any) -> list[list[Any]]:
+        return self._cluster.execute_as_admin(self._cluster.writer_and_readers()[0], sql, *values)
 
     def _connect(self, **options: Any) -> Any:
-        return self._cluster.connect(user=WATCHER, password=self._password, database=None, **options)
+        return self._cluster.connect(user=RECORDER_USER, password=self._password, database=None, **options)
 
     def start(self) -> None:
-        self.stop()  # what a drill left that was killed
-        self._ask(f"CREATE USER {WATCHER} IDENTIFIED BY %s", self._password)
-        self._ask(f"GRANT RELOAD, PROCESS, CONNECTION_ADMIN ON *.* TO {WATCHER}")
-        self._ask(f"GRANT SELECT ON performance_schema.* TO {WATCHER}")
-        # Whichever instance is the writer, it has its log in the volume.
-        ((first,),) = self._ask("SELECT @@log_bin_basename")
-        name, self._position, *_ = self._ask("SHOW BINARY LOGS")[-1]
-        self._file = Path(first).with_name(name)
+        self.stop()  # clean up after a drill that was killed
+        self._query_writer(f"CREATE USER {RECORDER_USER} IDENTIFIED BY %s", self._password)
+        self._query_writer(f"GRANT RELOAD, PROCESS, CONNECTION_ADMIN ON *.* TO {RECORDER_USER}")
+        self._query_writer(f"GRANT SELECT ON performance_schema.* TO {RECORDER_USER}")
+        # The binlog is in the volume, so its path survives a failover.
+        ((basename,),) = self._query_writer("SELECT @@log_bin_basename")
+        name, self._position, *_ = self._query_writer("SHOW BINARY LOGS")[-1]
+        self._file = Path(basename).with_name(name)
 
-    def stop(self, notes: str = "") -> None:
-        assert not notes
-        self._ask(f"DROP USER IF EXISTS {WATCHER}")
+    def stop(self, history_table: str = "") -> None:
+        assert not history_table
+        self._query_writer(f"DROP USER IF EXISTS {RECORDER_USER}")
 
-    def pulse(self) -> DrillPulse:
-        return _Pulse(self._connect)
+    def start_probe(self) -> DrillProbe:
+        return _MySqlProbe(self._connect)
 
     @cached_property
-    def _program(self) -> Path:
-        (shown,) = self._cluster.rds.describe_db_clusters(DBClusterIdentifier=self._cluster.name)[
+    def _mysqlbinlog_path(self) -> Path:
+        (description,) = self._cluster.rds.describe_db_clusters(DBClusterIdentifier=self._cluster.name)[
             "DBClusters"
         ]
-        return ensure_mysql_binaries(shown["EngineVersion"]).path("mysqlbinlog")
+        return ensure_mysql_binaries(description["EngineVersion"]).path("mysqlbinlog")
 
-    def _read(self) -> list[Note]:
-        """All notes, with what the log has got since the last time. Raises RegionError."""
-        for file in [each for each in list_binlog_files(self._file.parent) if each >= self._file]:
+    def _read_events(self) -> list[RowEvent]:
+        """Read any new part of the binlog and return all events so far. May raise RegionError."""
+        for file in [entry for entry in list_binlog_files(self._file.parent) if entry >= self._file]:
             if file != self._file:
-                self._file, self._position = file, FIRST_EVENT
+                self._file, self._position = file, FIRST_EVENT_POSITION
             options = ["--no-defaults", "--verbose", "--base64-output=decode-rows"]
-            command = [str(self._program), *options, f"--start-position={self._position}", str(file)]
-            # It complains of a last event that is still being written.
-            done = subprocess.run(command, capture_output=True, check=False)
-            if not done.stdout:
-                raise RegionError(f"the binary log can't be read: {done.stderr.decode(errors='replace')}")
-            for each in transactions(done.stdout.decode(errors="surrogateescape").split("\n")):
-                self._notes += each.notes
-                self._position = each.end or self._position
-                self._altered = self._altered if each.end else each.at
-        return self._notes
+            command = [str(self._mysqlbinlog_path), *options, f"--start-position={self._position}", str(file)]
+            # Ignore the exit code: mysqlbinlog fails on a last event that is still being written.
+            result = subprocess.run(command, capture_output=True, check=False)
+            if not result.stdout:
+                raise RegionError(f"the binary log can't be read: {result.stderr.decode(errors='replace')}")
+            for entry in parse_transactions(result.stdout.decode(errors="surrogateescape").split("\n")):
+                self._events += entry.events
+                self._position = entry.end_position or self._position
+                self._last_ddl_time = self._last_ddl_time if entry.end_position else entry.committed_at
+        return self._events
 
-    def _between(self, begin: float, end: float = float("inf")) -> list[Note]:
-        return [note for note in self._read() if begin <= note.at <= end]
+    def _events_between(self, begin: float, end: float = float("inf")) -> list[RowEvent]:
+        return [event for event in self._read_events() if begin <= event.committed_at <= end]
 
-    def _columns(self) -> dict[tuple[str, str], list[Column]]:
-        """The columns that each table has now, by its database and name."""
-        found: dict[tuple[str, str], list[Column]] = {}
-        for schema, table, name, unsigned, volatile in self._ask(COLUMNS):
-            found.setdefault((schema, table), []).append(Column(name, bool(unsigned), bool(volatile)))
-        return found
+    def _fetch_columns(self) -> dict[tuple[str, str], list[Column]]:
+        """Return the current columns of each table, by (database, table)."""
+        columns: dict[tuple[str, str], list[Column]] = {}
+        for schema, table, name, unsigned, volatile in self._query_writer(COLUMNS_SQL):
+            columns.setdefault((schema, table), []).append(Column(name, bool(unsigned), bool(volatile)))
+        return columns
 
-    def forget(self) -> bool:
-        if many := len(self._notes) > MOST_NOTES:
-            self._notes = []
-        return many
+    def prune_records(self) -> bool:
+        if too_many := len(self._events) > MAX_RECORDS:
+            self._events = []
+        return too_many
 
-    def longest_gap(self, begin: float, end: float) -> float:
-        return longest_gap(sorted([begin, end, *(note.at for note in self._between(begin, end))]))
+    def longest_write_gap(self, begin: float, end: float) -> float:
+        return longest_gap(
+            sorted([begin, end, *(event.committed_at for event in self._events_between(begin, end))])
+        )
 
-    def counts(self, begin: float, end: float, width: float) -> dict[int, int]:
-        stored = {note.transaction: note.at for note in self._between(begin, end)}
-        return Counter(int((at - begin) / width) for at in stored.values())
+    def transactions_per_bucket(self, begin: float, end: float, width: float) -> dict[int, int]:
+        commit_times = {event.transaction: event.committed_at for event in self._events_between(begin, end)}
+        return Counter(int((at - begin) / width) for at in commit_times.values())
 
-    def steady_tables(self, begin: float, end: float) -> set[str]:
-        """By the rule of `triggers.STEADY`."""
-        moments: dict[str, set[float]] = {}
-        for note in self._between(begin, end):
-            moments.setdefault(note.place, set()).add(note.at)
+    def steadily_written_tables(self, begin: float, end: float) -> set[str]:
+        """Apply the same rule as `triggers.STEADY_TABLES_SQL`."""
+        commit_times: dict[str, set[float]] = {}
+        for event in self._events_between(begin, end):
+            commit_times.setdefault(event.table, set()).add(event.committed_at)
         return {
-            place
-            for place, times in moments.items()
+            table
+            for table, times in commit_times.items()
             if len(times) >= 4 and end - max(times) <= max(3 * (max(times) - min(times)) / len(times), 0.3)
         }
 
-    def tables_at_work(self, since: float, calm: float) -> set[str]:
-        alive = {number for (number,) in self._ask(SESSIONS, self._cluster.login.user, "%")}
-        # A new server gives out the same numbers again.
-        ((_, uptime),) = self._ask("SHOW GLOBAL STATUS LIKE 'Uptime'")
-        started = time.time() - int(uptime)
+    def active_tables(self, since: float, baseline_start: float) -> set[str]:
+        open_sessions = {
+            session_id for (session_id,) in self._query_writer(SESSIONS_SQL, self._cluster.login.user, "%")
+        }
+        # A restarted server reuses session IDs.
+        ((_, uptime),) = self._query_writer("SHOW GLOBAL STATUS LIKE 'Uptime'")
+        server_start = time.time() - int(uptime)
         return {
-            note.place
-            for note in self._between(calm)
-            if note.at > since or (note.session in alive and note.at > started)
+            event.table
+            for event in self._events_between(baseline_start)
+            if event.committed_at > since
+            or (event.session in open_sessions and event.committed_at > server_start)
         }
 
-    def sessions(self, begin: float, end: float) -> list[int]:
-        stored = {note.transaction: note.session for note in self._between(begin, end)}
-        return list(Counter(stored.values()).values())
+    def transactions_per_session(self, begin: float, end: float) -> list[int]:
+        session_by_transaction = {
+            event.transaction: event.session for event in self._events_between(begin, end)
+        }
+        return list(Counter(session_by_transaction.values()).values())
 
-    def rows(self, moment: float, *, earlier: bool = False) -> Sequence[Row]:
-        columns = self._columns()
+    def row_changes(self, timestamp: float, *, earlier: bool = False) -> Sequence[RowChange]:
+        columns = self._fetch_columns()
 
-        def row(note: Note) -> Row:
-            known = columns[note.schema, note.place]
+        def to_row_change(event: RowEvent) -> RowChange:
+            table_columns = columns[event.schema, event.table]
             before, after = (
                 {
-                    column.name: value_of(value, unsigned=column.unsigned)
-                    for column, value in zip(known, values, strict=False)
+                    column.name: parse_column_value(value, unsigned=column.unsigned)
+                    for column, value in zip(table_columns, values, strict=False)
                 }
-                for values in (note.before, note.after)
+                for values in (event.before, event.after)
             )
-            return Row(note.transaction, note.place, note.operation, before, after)
+            return RowChange(event.transaction, event.table, event.operation, before, after)
 
-        # After a table has changed, nobody knows which of the earlier values is which.
-        notes = [
-            note
-            for note in self._read()
-            if (note.at <= moment) == earlier
-            and note.at > self._altered
-            and len(note.after) == len(columns.get((note.schema, note.place), ())) > 0
+        # After DDL, the values of earlier events can't be matched to columns.
+        events = [
+            event
+            for event in self._read_events()
+            if (event.committed_at <= timestamp) == earlier
+            and event.committed_at > self._last_ddl_time
+            and len(event.after) == len(columns.get((event.schema, event.table), ())) > 0
         ]
-        return [row(note) for note in (notes[-MOST_ROWS:] if earlier else notes[:MOST_ROWS])]
+        return [
+            to_row_change(event)
+            for event in (events[-MAX_COMPARED_ROWS:] if earlier else events[:MAX_COMPARED_ROWS])
+        ]
 
-    def volatile(self, tables: list[str]) -> set[tuple[str, str]]:
-        keys = {(table, column) for table, columns in self.unique(tables) for column in columns}
+    def volatile_columns(self, tables: list[str]) -> set[tuple[str, str]]:
+        keys = {(table, column) for table, columns in self.unique_indexes(tables) for column in columns}
         return keys | {
             (table, column.name)
-            for (_, table), columns in self._columns().items()
+            for (_, table), columns in self._fetch_columns().items()
             for column in columns
             if column.volatile
         }
 
-    def unique(self, tables: list[str]) -> list[tuple[str, list[str]]]:
-        wanted, indexes = {table.lower() for table in tables}, dict[tuple[str, str], list[str]]()
-        for table, index, column in self._ask(UNIQUE):
-            if table.lower() in wanted:
+    def unique_indexes(self, tables: list[str]) -> list[tuple[str, list[str]]]:
+        table_names, indexes = {table.lower() for table in tables}, dict[tuple[str, str], list[str]]()
+        for table, index, column in self._query_writer(UNIQUE_INDEXES_SQL):
+            if table.lower() in table_names:
                 indexes.setdefault((table, index), []).append(column)
         return [(table, columns) for (table, _), columns in indexes.items()]
 
     def key_columns(self, table: str) -> list[str]:
-        return sorted({column for _, columns in self.unique([table]) for column in columns})
+        return sorted({column for _, columns in self.unique_indexes([table]) for column in columns})
 
-    def stored(self, table: str, column: str, keys: list[str]) -> set[str]:
+    def find_stored_keys(self, table: str, column: str, keys: list[str]) -> set[str]:
         tables = {
-            place: known for place, known in self._columns().items() if place[1].lower() == table.lower()
+            qualified_name: table_columns
+            for qualified_name, table_columns in self._fetch_columns().items()
+            if qualified_name[1].lower() == table.lower()
         }
-        seen, notes, changed = set[str](), self._read(), self._altered
-        for note in notes:
-            if note.place.lower() == table.lower():
-                names = [each.name for each in tables.get((note.schema, note.place), [])]
-                for values in filter(None, (note.before, note.after)):
+        seen, events, last_ddl_time = set[str](), self._read_events(), self._last_ddl_time
+        for event in events:
+            if event.table.lower() == table.lower():
+                names = [table_column.name for table_column in tables.get((event.schema, event.table), [])]
+                for values in filter(None, (event.before, event.after)):
                     # If a table has changed since, the key may be in any column.
-                    same = len(values) == len(names) and column in names and note.at > changed
-                    for value in [values[names.index(column)]] if same else values:
-                        seen |= {str(value_of(value)), str(value_of(value, unsigned=True))}
-        rest = [key for key in keys if key not in seen]
-        for place, known in tables.items():  # rows from before the drill have no note
-            if rest and column in (each.name for each in known):
-                name, where = _quoted(column), ".".join(map(_quoted, place))
-                present = f"SELECT CAST({name} AS CHAR) FROM {where} WHERE CAST({name} AS CHAR) IN %s"
-                seen |= {key for (key,) in self._ask(present, rest)}
+                    columns_match = (
+                        len(values) == len(names) and column in names and event.committed_at > last_ddl_time
+                    )
+                    for value in [values[names.index(column)]] if columns_match else values:
+                        seen |= {
+                            str(parse_column_value(value)),
+                            str(parse_column_value(value, unsigned=True)),
+                        }
+        missing = [key for key in keys if key not in seen]
+        for qualified_name, table_columns in tables.items():  # rows from before the drill have no events
+            if missing and column in (table_column.name for table_column in table_columns):
+                column_sql, table_sql = (
+                    _quote_identifier(column),
+                    ".".join(map(_quote_identifier, qualified_name)),
+                )
+                query = f"SELECT CAST({column_sql} AS CHAR) FROM {table_sql} WHERE CAST({column_sql} AS CHAR) IN %s"
+                seen |= {key for (key,) in self._query_writer(query, missing)}
         return seen & set(keys)
 
-    def refusals(self) -> Refusals:
-        def counted() -> dict[tuple[str, int], int]:
-            found: dict[tuple[str, int], int] = {}
-            writer, readers = self._cluster.roles()
+    def start_refusal_counter(self) -> RefusalCounter:
+        def fetch_error_counts() -> dict[tuple[str, int], int]:
+            counts: dict[tuple[str, int], int] = {}
+            writer, readers = self._cluster.writer_and_readers()
             for instance in (writer, *readers):
-                with suppress(RegionError):  # it's away
-                    rows = self._cluster.administrate(instance, ERRORS)
-                    found |= {(instance, number): int(count) for number, count in rows}
-            return found
+                with suppress(RegionError):  # the instance is down
+                    rows = self._cluster.execute_as_admin(instance, ERROR_COUNTS_SQL)
+                    counts |= {(instance, error_number): int(count) for error_number, count in rows}
+            return counts
 
-        before = counted()
+        before = fetch_error_counts()
 
-        def since() -> tuple[int, int]:
-            logins: Counter[bool] = Counter()
-            for key, count in counted().items():
-                # A server that has started again counts from 0.
-                logins[key[1] == ACCESS_DENIED] += count - (
-                    was if (was := before.get(key, 0)) <= count else 0
+        def count_refusals() -> tuple[int, int]:
+            counts_by_is_login: Counter[bool] = Counter()
+            for key, count in fetch_error_counts().items():
+                # A restarted server counts from 0.
+                counts_by_is_login[key[1] == ER_ACCESS_DENIED_ERROR] += count - (
+                    baseline if (baseline := before.get(key, 0)) <= count else 0
                 )
-            return logins[False], logins[True]
+            return counts_by_is_login[False], counts_by_is_login[True]
 
-        return since
+        return count_refusals
 
-    def tables(self) -> set[str]:
-        return {table for _, table in self._columns()}
+    def table_names(self) -> set[str]:
+        return {table for _, table in self._fetch_columns()}
 
-    def statements(self, instance: str) -> list[list[Any]]:
-        return self._cluster.administrate(instance, STATEMENTS, self._cluster.login.database)
+    def statement_counts(self, instance: str) -> list[list[Any]]:
+        return self._cluster.execute_as_admin(instance, STATEMENT_COUNTS_SQL, self._cluster.login.database)
 
     @contextmanager
-    def commits_on_their_way(self, untold: set[str]) -> Iterator[None]:
-        """For a second, a commit is in the log, from which a new writer completes it, and waits for company."""
-        cluster, writer, began = self._cluster, self._cluster.roles()[0], time.time()
-        cluster.administrate(writer, DELAY, LONGEST_DELAY)
+    def withhold_commit_acks(self, unacknowledged: set[str]) -> Iterator[None]:
+        """Delay the binlog's group commit by a second.
+
+        A waiting commit is already in the binlog, so a new writer completes it.
+        """
+        cluster, writer, began = self._cluster, self._cluster.writer_and_readers()[0], time.time()
+        cluster.execute_as_admin(writer, SET_SYNC_DELAY_SQL, MAX_SYNC_DELAY_MICROSECONDS)
         try:
-            asked = (SESSIONS, cluster.login.user, "waiting for handler commit")
-            wait_until(lambda: cluster.administrate(writer, *asked), ANSWER_SECONDS)
+            query = (SESSIONS_SQL, cluster.login.user, "waiting for handler commit")
+            wait_until(lambda: cluster.execute_as_admin(writer, *query), TRANSACTION_WAIT_SECONDS)
             yield
         finally:
-            with suppress(RegionError):  # the setting has gone with the server
-                cluster.administrate(writer, DELAY, 0)
-        last = {note.session: note.transaction for note in self._between(began)}
-        untold.update(last.values())
+            with suppress(RegionError):  # the setting was lost with the server
+                cluster.execute_as_admin(writer, SET_SYNC_DELAY_SQL, 0)
+        last_by_session = {event.session: event.transaction for event in self._events_between(began)}
+        unacknowledged.update(last_by_session.values())
 
-    def cut(self) -> bool:
-        with closing(self._connect()) as own, own.cursor() as cursor:
+    def interrupt_transaction(self) -> bool:
+        with closing(self._connect()) as connection, connection.cursor() as cursor:
 
-            def ends(sql: str, *values: str) -> bool:
+            def kill_sessions(sql: str, *values: str) -> bool:
                 cursor.execute(sql, (self._cluster.login.user, *values))
-                found = set(cursor.fetchall())
-                for (number,) in found:
-                    with suppress(pymysql.OperationalError):  # it has just ended
-                        cursor.execute("KILL %s", (number,))
-                return bool(found)
+                sessions = set(cursor.fetchall())
+                for (session_id,) in sessions:
+                    with suppress(pymysql.OperationalError):  # the session has just ended
+                        cursor.execute("KILL %s", (session_id,))
+                return bool(sessions)
 
-            if wait_until(lambda: ends(BETWEEN_STATEMENTS), ANSWER_SECONDS):
+            if wait_until(lambda: kill_sessions(IDLE_IN_TRANSACTION_SQL), TRANSACTION_WAIT_SECONDS):
                 return True
             cursor.execute("FLUSH TABLES WITH READ LOCK")
-            return wait_until(lambda: ends(SESSIONS, "Waiting for % lock"), ANSWER_SECONDS)
+            return wait_until(
+                lambda: kill_sessions(SESSIONS_SQL, "Waiting for % lock"), TRANSACTION_WAIT_SECONDS
+            )
 
-    def end_sessions(self) -> None:
-        for (number,) in self._ask(SESSIONS, self._cluster.login.user, "%"):
-            with suppress(RegionError):  # it has just ended
-                self._ask("KILL %s", number)
+    def terminate_sessions(self) -> None:
+        for (session_id,) in self._query_writer(SESSIONS_SQL, self._cluster.login.user, "%"):
+            with suppress(RegionError):  # the session has just ended
+                self._query_writer("KILL %s", session_id)
 
 
-def _quoted(name: str) -> str:
-    """A name for a statement with parameters."""
+def _quote_identifier(name: str) -> str:
+    """Quote an identifier for a statement with parameters, in which `%` must be doubled."""
     return "`" + name.replace("`", "``").replace("%", "%%") + "`"
 
 
-class _Pulse(DrillPulse):
-    """It only reads, so each transaction that the writer has executed is the program's."""
+class _MySqlProbe(DrillProbe):
+    """A probe that only reads, so that every new GTID on the writer belongs to the program."""
 
     def __init__(self, connect: Any) -> None:
         self._connect = connect
-        super().__init__(self._beat, errors=(OSError, pymysql.Error, RegionError))
+        super().__init__(self._heartbeat_session, errors=(OSError, pymysql.Error, RegionError))
 
-    def _beat(self) -> Session:
-        seconds, known = 2 * PATIENCE_SECONDS * load_factor(), None
+    def _heartbeat_session(self) -> ProbeSession:
+        seconds, previous_gtids = 2 * PROBE_TIMEOUT_SECONDS * load_factor(), None
         with (
-            closing(self._connect(connect_timeout=seconds, read_timeout=seconds)) as own,
-            own.cursor() as cursor,
+            closing(self._connect(connect_timeout=seconds, read_timeout=seconds)) as connection,
+            connection.cursor() as cursor,
         ):
             while True:
                 cursor.execute("SELECT @@super_read_only, @@global.gtid_executed")
-                refuses, executed = cursor.fetchone()
-                if refuses:
+                read_only, gtids = cursor.fetchone()
+                if read_only:
                     return
-                if known not in (None, executed):
-                    self.program_wrote = time.time()
-                known = executed
+                if previous_gtids not in (None, gtids):
+                    self.last_program_write = time.time()
+                previous_gtids = gtids
                 yield

@@ -1,4 +1,4 @@
-"""What mends a mistake, in three lines for the driver that the program uses."""
+"""Short code examples that fix each mistake, for the driver that the program uses."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from aurora_lab.testing.cluster import MYSQL, POSTGRESQL
 
-DRIVERS = {
+DRIVER_PATH_MARKERS = {
     POSTGRESQL: {
         "asyncpg": "/asyncpg/",
         "psycopg": "/psycopg",
@@ -16,14 +16,22 @@ DRIVERS = {
     },
     MYSQL: {"JDBC": "/libjvm.", "Ruby's mysql2": "/mysql2/mysql2.", "Python": "/bin/python"},
 }
-"""How to know each by a file that its process has loaded. Drivers don't name themselves when they connect."""
-WAITS, KEEPS, UNHEARD = "waits without a limit", "keeps a bad connection", "hears no error"
-EARLY, TWICE, READER = "confirms too early", "stores twice", "writes to a reader"
-PAUSES = "pauses"
-ANY = "any driver"
+"""Part of the path of a file that each driver loads. Drivers don't identify themselves when they connect."""
+NO_TIMEOUT, KEEPS_BAD_CONNECTION, NO_ERROR_LISTENER = (
+    "waits without a limit",
+    "keeps a bad connection",
+    "hears no error",
+)
+CONFIRMS_TOO_EARLY, STORES_TWICE, WRITES_TO_READER = (
+    "confirms too early",
+    "stores twice",
+    "writes to a reader",
+)
+LONG_BACKOFF = "pauses"
+ANY_DRIVER = "any driver"
 
-EXAMPLES: dict[str, dict[str, tuple[str, ...]]] = {
-    WAITS: {
+POSTGRESQL_EXAMPLES: dict[str, dict[str, tuple[str, ...]]] = {
+    NO_TIMEOUT: {
         "psycopg": (
             "psycopg.connect(url, connect_timeout=3, tcp_user_timeout=3000,",
             "                keepalives_idle=1, keepalives_interval=1, keepalives_count=3)",
@@ -39,7 +47,7 @@ EXAMPLES: dict[str, dict[str, tuple[str, ...]]] = {
             "keepalives_idle=1 keepalives_interval=1 keepalives_count=3",
         ),
     },
-    KEEPS: {
+    KEEPS_BAD_CONNECTION: {
         "psycopg": (
             "except psycopg.Error:",
             "    connection.close()  # SQLAlchemy: engine.dispose(); Django: django.db.connection.close()",
@@ -61,32 +69,32 @@ EXAMPLES: dict[str, dict[str, tuple[str, ...]]] = {
             "catch (error) { client.release(true); throw error; }",
         ),
     },
-    UNHEARD: {
+    NO_ERROR_LISTENER: {
         "node-postgres": (
             "pool.on('error', console.error);  // for idle connections",
             "pool.on('connect', (client) => client.on('error', console.error));  // for those in use",
         )
     },
-    EARLY: {ANY: ("INSERT INTO orders …;", "COMMIT;", "-- only now tell the customer")},
-    TWICE: {
-        ANY: (
+    CONFIRMS_TOO_EARLY: {ANY_DRIVER: ("INSERT INTO orders …;", "COMMIT;", "-- only now tell the customer")},
+    STORES_TWICE: {
+        ANY_DRIVER: (
             "-- $1 is made once, before the first try",
             "INSERT INTO orders (id, item) VALUES ($1, $2)",
             "ON CONFLICT (id) DO NOTHING;",
         )
     },
 }
-# A driver that takes only the writer works with every pool. node-postgres has no such option.
-EXAMPLES[READER] = {
+# A driver option that accepts only the writer works with every pool. node-postgres has no such option.
+POSTGRESQL_EXAMPLES[WRITES_TO_READER] = {
     "psycopg": ('psycopg.connect(url, target_session_attrs="read-write")',),
     "asyncpg": ('pool = await asyncpg.create_pool(url, target_session_attrs="read-write")',),
     "JDBC": ("jdbc:postgresql://HOST/DATABASE?targetServerType=primary",),
-    "node-postgres": EXAMPLES[KEEPS]["node-postgres"],
+    "node-postgres": POSTGRESQL_EXAMPLES[KEEPS_BAD_CONNECTION]["node-postgres"],
     "libpq": ("export PGTARGETSESSIONATTRS=read-write",),
 }
 
-OF_MYSQL: dict[str, dict[str, tuple[str, ...]]] = {
-    WAITS: {
+MYSQL_EXAMPLES: dict[str, dict[str, tuple[str, ...]]] = {
+    NO_TIMEOUT: {
         "JDBC": ("jdbc:mysql://HOST/DATABASE?connectTimeout=3000&socketTimeout=2000",),
         "Ruby's mysql2": (
             "Mysql2::Client.new(host: host, connect_timeout: 3, read_timeout: 2, write_timeout: 2)",
@@ -96,11 +104,11 @@ OF_MYSQL: dict[str, dict[str, tuple[str, ...]]] = {
             "connect(host=host, connect_timeout=3, read_timeout=2, write_timeout=2)",
         ),
     },
-    KEEPS: {"JDBC": EXAMPLES[KEEPS]["JDBC"]},
-    READER: {"JDBC": EXAMPLES[KEEPS]["JDBC"]},
-    EARLY: EXAMPLES[EARLY],
-    TWICE: {
-        ANY: (
+    KEEPS_BAD_CONNECTION: {"JDBC": POSTGRESQL_EXAMPLES[KEEPS_BAD_CONNECTION]["JDBC"]},
+    WRITES_TO_READER: {"JDBC": POSTGRESQL_EXAMPLES[KEEPS_BAD_CONNECTION]["JDBC"]},
+    CONFIRMS_TOO_EARLY: POSTGRESQL_EXAMPLES[CONFIRMS_TOO_EARLY],
+    STORES_TWICE: {
+        ANY_DRIVER: (
             "-- the id is made once, before the first try",
             "INSERT INTO orders (id, item) VALUES (?, ?)",
             "ON DUPLICATE KEY UPDATE id = id;",
@@ -109,17 +117,24 @@ OF_MYSQL: dict[str, dict[str, tuple[str, ...]]] = {
 }
 
 
-def example(mistake: str, driver: str, engine: str = POSTGRESQL) -> list[str]:
-    """The lines to show below the advice; none if there are none for this driver."""
-    if mistake == PAUSES:
+def example_fix_lines(mistake: str, driver: str, engine: str = POSTGRESQL) -> list[str]:
+    """Return the lines to print below the advice, or an empty list if there is no example for this driver."""
+    if mistake == LONG_BACKOFF:
         return [
             "A longer --gap SECONDS tells a pause from a stop, and allows for a pause that you can live with."
         ]
-    known = (OF_MYSQL if engine == MYSQL else EXAMPLES).get(mistake, {})
-    name = driver if driver in known else ANY
-    return [f"With {name}:", *(f"    {line}" for line in known[name])] if name in known else []
+    by_driver = (MYSQL_EXAMPLES if engine == MYSQL else POSTGRESQL_EXAMPLES).get(mistake, {})
+    name = driver if driver in by_driver else ANY_DRIVER
+    return [f"With {name}:", *(f"    {line}" for line in by_driver[name])] if name in by_driver else []
 
 
-def driver_for(loaded: Sequence[str], engine: str) -> str:
-    """The driver that a program seems to use, by the files that it has loaded; empty if there's no telling."""
-    return next((name for name, sign in DRIVERS[engine].items() if any(sign in path for path in loaded)), "")
+def detect_driver(loaded_files: Sequence[str], engine: str) -> str:
+    """Guess a program's driver from the files that it has loaded. Return an empty string if none matches."""
+    return next(
+        (
+            name
+            for name, marker in DRIVER_PATH_MARKERS[engine].items()
+            if any(marker in path for path in loaded_files)
+        ),
+        "",
+    )

@@ -1,4 +1,4 @@
-"""The incidents of a drill: what each does to the cluster, and how it's undone."""
+"""The incidents of a drill. Each is a generator that injects a fault and then undoes it."""
 
 from __future__ import annotations
 
@@ -11,263 +11,15 @@ from dataclasses import dataclass, field
 
 from aurora_lab.emulator.client import client
 from aurora_lab.testing.cluster import MYSQL, ProgramCluster
-from aurora_lab.testing.drill.evidence import Recorder
-from aurora_lab.testing.drill.sockets import keepalives
+from aurora_lab.testing.drill.recorder import Recorder
+from aurora_lab.testing.drill.sockets import seconds_until_keepalives
 
-OLD_NAMES_SECONDS = 3.0
+FAULT_HOLD_SECONDS = 3.0
 KEEPALIVE_SECONDS = 3.0
-"""A connection that is checked more often than that would notice a server that has vanished."""
-UPGRADE_SECONDS = 180.0
+"""A connection that sends keepalives more often than this would detect a vanished server."""
+UPGRADE_TIMEOUT_SECONDS = 180.0
 LAG_MS = 5000
-
-
-class NotHereError(Exception):
-    """The incident can't happen to this cluster, or to this program. The message says why."""
-
-
-@dataclass
-class Scene:
-    """Where an incident happens, and what it leaves for the report."""
-
-    cluster: ProgramCluster
-    recorder: Recorder
-    chance: random.Random
-    untold: set[str] = field(default_factory=set)
-    """Transactions that were stored without the program being told."""
-    lost: list[str] = field(default_factory=list)
-    """Rows that the program took for stored, as `orders 4711`."""
-    note: str = ""
-    """What else is to be said if the program made no mistake."""
-    began: float = field(default_factory=time.time)
-
-    def starts(self) -> None:
-        """Say that the incident begins now: what was done before was only preparation."""
-        self.began = time.time()
-
-    def reads(self) -> bool:
-        """Whether the program has a session on a reader."""
-        count = "SELECT count(*) FROM pg_stat_activity WHERE usename = %s"
-        user, readers = self.cluster.login.user, self.cluster.roles()[1]
-        return any(self.cluster.administrate(reader, count, user) != [[0]] for reader in readers)
-
-    def other(self) -> str:
-        """Any reader."""
-        return self.chance.choice(self.cluster.roles()[1])
-
-
-Strike = Callable[[Scene], Iterator[None]]
-"""Causes the incident until its `yield`. What follows is done once the program writes again, or won't."""
-
-
-@dataclass(frozen=True)
-class Incident:
-    name: str
-    what: str
-    """As a sentence says it: "When the writer failed over, …"."""
-    strike: Strike
-    stays: bool = False
-    """It changes the cluster for good."""
-    spreads: bool = False
-    """It hits every cluster of the region."""
-    mute: bool = False
-    """Connections stay open, and get no answer. Other incidents close them."""
-
-    @contextmanager
-    def on(self, scene: Scene) -> Iterator[None]:
-        yield from self.strike(scene)
-
-
-def _fail_over(scene: Scene) -> None:
-    scene.cluster.rds.failover_db_cluster(
-        DBClusterIdentifier=scene.cluster.name, TargetDBInstanceIdentifier=scene.other()
-    )
-
-
-def _failover(scene: Scene) -> Iterator[None]:
-    cluster, writer = scene.cluster, scene.cluster.roles()[0]
-    _fail_over(scene)
-    # The call only asks for it. Until it happens, any program writes on.
-    cluster.until(lambda: cluster.roles()[0] != writer, "another instance writes")
-    yield
-
-
-def _crash(scene: Scene) -> Iterator[None]:
-    writer = scene.cluster.roles()[0]
-    with scene.recorder.commits_on_their_way(scene.untold):
-        scene.cluster.fault("instance", writer, "kill")
-    yield
-
-
-def _cut(scene: Scene) -> Iterator[None]:
-    if not scene.recorder.cut():
-        raise NotHereError("the program writes so seldom that none of its writes could be caught")
-    yield
-
-
-def _old_names(scene: Scene) -> Iterator[None]:
-    cluster = scene.cluster
-    cluster.fault("dns", cluster.name, "keep")
-    try:
-        _fail_over(scene)
-        cluster.until(lambda: cluster.status()["status"] == "available", "the failover is over")
-        time.sleep(OLD_NAMES_SECONDS)
-    finally:
-        cluster.fault("dns", cluster.name, "undo")
-    yield
-
-
-def _vanish(scene: Scene) -> Iterator[None]:
-    """The writer's machine is gone without a word: connections stay open, and nobody answers."""
-    cluster, writer = scene.cluster, scene.cluster.roles()[0]
-    cluster.fault("instance", writer, "vanish")
-    found = threading.Thread(target=_notice, args=(cluster, writer), daemon=True)
-    found.start()
-    try:
-        yield
-    finally:
-        found.join()
-        cluster.fault("instance", writer, "undo")
-
-
-def _notice(cluster: ProgramCluster, vanished: str) -> None:
-    """End the connections whose keepalives would find out by now that nobody is there."""
-    time.sleep(KEEPALIVE_SECONDS)
-    address = cluster.addresses()[cluster.endpoint]
-    if any(left <= KEEPALIVE_SECONDS for left in keepalives(address, cluster.port)):
-        cluster.fault("instance", vanished, "undo")
-
-
-def _zone(scene: Scene) -> Iterator[None]:
-    cluster = scene.cluster
-    writer = cluster.roles()[0]
-    zone = next(item["az"] for item in cluster.status()["instances"] if item["id"] == writer)
-    try:
-        cluster.fault("az", zone, "kill")
-        yield
-    finally:
-        cluster.fault("az", zone, "undo")
-
-
-def _reader(scene: Scene) -> Iterator[None]:
-    for reader in scene.cluster.roles()[1]:
-        with suppress(client.RegionError):
-            scene.cluster.fault("instance", reader, "kill")
-    yield
-
-
-def _lag(scene: Scene) -> Iterator[None]:
-    home = scene.cluster.home
-    usual = client.region_status(home)["replica_lag_ms"]
-    if scene.reads():
-        scene.note = (
-            "It reads from readers, though, and what it had just written was missing there for a while. "
-            "Where that matters, read from the writer."
-        )
-    try:
-        client.call_lab_api(home, "replica-lag", {"milliseconds": LAG_MS})
-        time.sleep(OLD_NAMES_SECONDS)
-        yield
-    finally:
-        client.call_lab_api(home, "replica-lag", {"milliseconds": usual})
-
-
-def _upgrade(scene: Scene) -> Iterator[None]:
-    cluster = scene.cluster
-    running = cluster.rds.describe_db_clusters(DBClusterIdentifier=cluster.name)["DBClusters"][0][
-        "EngineVersion"
-    ]
-    (known,) = cluster.rds.describe_db_engine_versions(Engine="aurora-postgresql", EngineVersion=running)[
-        "DBEngineVersions"
-    ]
-    targets = [
-        each["EngineVersion"] for each in known["ValidUpgradeTarget"] if not each["IsMajorVersionUpgrade"]
-    ]
-    if not targets:
-        raise NotHereError(f"this machine has no newer minor version than PostgreSQL {running}")
-    scene.starts()
-    cluster.rds.modify_db_cluster(
-        DBClusterIdentifier=cluster.name, EngineVersion=targets[-1], ApplyImmediately=True
-    )
-
-    def upgraded() -> bool:
-        shown = cluster.rds.describe_db_clusters(DBClusterIdentifier=cluster.name)["DBClusters"][0]
-        return bool(shown["EngineVersion"] == targets[-1])
-
-    cluster.until(upgraded, f"{cluster.name} has version {targets[-1]}", UPGRADE_SECONDS)
-    yield
-
-
-def _switchover(scene: Scene) -> Iterator[None]:
-    """Switch over to a green cluster, and delete the blue one."""
-    cluster, rds = scene.cluster, scene.cluster.rds
-    source = rds.describe_db_clusters(DBClusterIdentifier=cluster.name)["DBClusters"][0]["DBClusterArn"]
-    try:
-        made = rds.create_blue_green_deployment(
-            BlueGreenDeploymentName=f"{cluster.name}-green", Source=source
-        )
-    except rds.exceptions.ClientError as error:
-        raise NotHereError(error.response["Error"]["Message"].rstrip(".")) from error
-    name = {"BlueGreenDeploymentIdentifier": made["BlueGreenDeployment"]["BlueGreenDeploymentIdentifier"]}
-
-    def has(status: str) -> Callable[[], bool]:
-        return lambda: (
-            rds.describe_blue_green_deployments(**name)["BlueGreenDeployments"][0]["Status"] == status
-        )
-
-    cluster.until(has("AVAILABLE"), "the green cluster is ready", UPGRADE_SECONDS)
-    scene.starts()
-    rds.switchover_blue_green_deployment(**name)
-    cluster.until(has("SWITCHOVER_COMPLETED"), "the switchover is over", UPGRADE_SECONDS)
-    yield
-    rds.delete_blue_green_deployment(**name)
-    for old in cluster.status_of(f"{cluster.name}-old1")["instances"]:
-        rds.delete_db_instance(DBInstanceIdentifier=old["id"])
-
-
-def _password(scene: Scene) -> Iterator[None]:
-    cluster = scene.cluster
-    if not cluster.login.secret:
-        raise NotHereError(
-            "a program with a fixed password can't survive it: start the drill with --sign-in secret"
-        )
-    cluster.rds.modify_db_cluster(
-        DBClusterIdentifier=cluster.name, RotateMasterUserPassword=True, ApplyImmediately=True
-    )
-    cluster.wait()
-    _end_sessions(scene)
-    yield
-
-
-def _token(scene: Scene) -> Iterator[None]:
-    cluster = scene.cluster
-    if cluster.login.password or cluster.login.secret:
-        raise NotHereError("the program signs in with a password: start the drill with --sign-in token")
-    client.call_lab_api(cluster.home, "expire-tokens", {})
-    _end_sessions(scene)
-    yield
-
-
-def _end_sessions(scene: Scene) -> None:
-    """End the program's sessions: each needs its login again."""
-    scene.starts()
-    scene.recorder.end_sessions()
-
-
-INCIDENTS = (
-    Incident("failover", "the writer failed over", _failover),
-    Incident("crash", "the writer crashed while commits were on their way", _crash),
-    Incident("cut", "a connection broke in the middle of a transaction", _cut),
-    Incident("old-names", "DNS kept its old answers after a failover", _old_names),
-    Incident("vanish", "the writer vanished, and its connections stayed open", _vanish, mute=True),
-    Incident("az", "the writer's AZ went down", _zone, spreads=True),
-    Incident("reader", "the readers went away", _reader),
-    Incident("lag", "readers fell five seconds behind", _lag),
-    Incident("upgrade", "the cluster got a new minor version", _upgrade, stays=True),
-    Incident("switchover", "a blue/green deployment switched over", _switchover, stays=True),
-    Incident("password", "its password was changed, and its connections were closed", _password, stays=True),
-    Incident("token", "its token had expired, and its connections were closed", _token),
-)
-LACKING = {
+UNSUPPORTED_INCIDENTS = {
     MYSQL: {
         "lag": "the lab can't slow down the readers of Aurora MySQL",
         "upgrade": "the lab has no newer minor version of Aurora MySQL",
@@ -275,4 +27,273 @@ LACKING = {
         "token": "the lab makes a user with a token only on PostgreSQL",
     }
 }
-"""Incidents that can't happen to an engine, with the reasons."""
+"""The incidents that each engine doesn't support, with the reasons."""
+
+
+class UnsupportedIncidentError(Exception):
+    """The incident doesn't apply to this cluster or this program. The message says why."""
+
+
+@dataclass
+class IncidentContext:
+    """The inputs of one injection of an incident, and the results that it adds to the report."""
+
+    cluster: ProgramCluster
+    recorder: Recorder
+    rng: random.Random
+    unacknowledged: set[str] = field(default_factory=set)
+    """Transactions that were stored but not acknowledged to the program."""
+    lost_rows: list[str] = field(default_factory=list)
+    """Rows that the program wrongly believed to be stored, in the form `orders 4711`."""
+    note: str = ""
+    """A remark for the report, shown if the program made no mistake."""
+    started_at: float = field(default_factory=time.time)
+
+    def mark_start(self) -> None:
+        """Record that the incident begins now, after its preparation."""
+        self.started_at = time.time()
+
+    def has_reader_session(self) -> bool:
+        """Return whether the program has a session on a reader."""
+        query = "SELECT count(*) FROM pg_stat_activity WHERE usename = %s"
+        user, readers = self.cluster.login.user, self.cluster.writer_and_readers()[1]
+        return any(self.cluster.execute_as_admin(reader, query, user) != [[0]] for reader in readers)
+
+    def random_reader(self) -> str:
+        return self.rng.choice(self.cluster.writer_and_readers()[1])
+
+
+FaultInjector = Callable[[IncidentContext], Iterator[None]]
+"""Injects the fault and yields. The code after `yield` runs once the program has recovered or timed out."""
+
+
+@dataclass(frozen=True)
+class Incident:
+    name: str
+    description: str
+    """A clause that completes "When …", such as "the writer failed over"."""
+    injector: FaultInjector
+    is_permanent: bool = False
+    """Whether the incident changes the cluster permanently."""
+    is_region_wide: bool = False
+    """Whether the incident affects every cluster in the region."""
+    hangs_connections: bool = False
+    """Whether connections stay open but unresponsive. Other incidents close them."""
+
+    @contextmanager
+    def inject(self, context: IncidentContext) -> Iterator[None]:
+        yield from self.injector(context)
+
+
+def _request_failover(context: IncidentContext) -> None:
+    context.cluster.rds.failover_db_cluster(
+        DBClusterIdentifier=context.cluster.name, TargetDBInstanceIdentifier=context.random_reader()
+    )
+
+
+def _fail_over_writer(context: IncidentContext) -> Iterator[None]:
+    cluster, writer = context.cluster, context.cluster.writer_and_readers()[0]
+    _request_failover(context)
+    # The API call is asynchronous. Until the failover happens, even a broken program keeps writing.
+    cluster.wait_for(lambda: cluster.writer_and_readers()[0] != writer, "another instance writes")
+    yield
+
+
+def _crash_writer(context: IncidentContext) -> Iterator[None]:
+    writer = context.cluster.writer_and_readers()[0]
+    with context.recorder.withhold_commit_acks(context.unacknowledged):
+        context.cluster.inject_fault("instance", writer, "kill")
+    yield
+
+
+def _cut_connection(context: IncidentContext) -> Iterator[None]:
+    if not context.recorder.interrupt_transaction():
+        raise UnsupportedIncidentError("the program writes so seldom that none of its writes could be caught")
+    yield
+
+
+def _fail_over_with_stale_dns(context: IncidentContext) -> Iterator[None]:
+    cluster = context.cluster
+    cluster.inject_fault("dns", cluster.name, "keep")
+    try:
+        _request_failover(context)
+        cluster.wait_for(lambda: cluster.status()["status"] == "available", "the failover is over")
+        time.sleep(FAULT_HOLD_SECONDS)
+    finally:
+        cluster.inject_fault("dns", cluster.name, "undo")
+    yield
+
+
+def _blackhole_writer(context: IncidentContext) -> Iterator[None]:
+    """Simulate the loss of the writer's machine: connections stay open, but get no response."""
+    cluster, writer = context.cluster, context.cluster.writer_and_readers()[0]
+    cluster.inject_fault("instance", writer, "vanish")
+    keepalive_thread = threading.Thread(
+        target=_simulate_keepalive_timeout, args=(cluster, writer), daemon=True
+    )
+    keepalive_thread.start()
+    try:
+        yield
+    finally:
+        keepalive_thread.join()
+        cluster.inject_fault("instance", writer, "undo")
+
+
+def _simulate_keepalive_timeout(cluster: ProgramCluster, instance: str) -> None:
+    """Close the connections to a vanished instance if their TCP keepalives would have detected it by now."""
+    time.sleep(KEEPALIVE_SECONDS)
+    address = cluster.endpoint_addresses()[cluster.endpoint]
+    if any(seconds <= KEEPALIVE_SECONDS for seconds in seconds_until_keepalives(address, cluster.port)):
+        cluster.inject_fault("instance", instance, "undo")
+
+
+def _kill_writer_az(context: IncidentContext) -> Iterator[None]:
+    cluster = context.cluster
+    writer = cluster.writer_and_readers()[0]
+    zone = next(instance["az"] for instance in cluster.status()["instances"] if instance["id"] == writer)
+    try:
+        cluster.inject_fault("az", zone, "kill")
+        yield
+    finally:
+        cluster.inject_fault("az", zone, "undo")
+
+
+def _kill_readers(context: IncidentContext) -> Iterator[None]:
+    for reader in context.cluster.writer_and_readers()[1]:
+        with suppress(client.RegionError):
+            context.cluster.inject_fault("instance", reader, "kill")
+    yield
+
+
+def _delay_readers(context: IncidentContext) -> Iterator[None]:
+    home = context.cluster.home
+    original_lag = client.region_status(home)["replica_lag_ms"]
+    if context.has_reader_session():
+        context.note = (
+            "It reads from readers, though, and what it had just written was missing there for a while. "
+            "Where that matters, read from the writer."
+        )
+    try:
+        client.call_lab_api(home, "replica-lag", {"milliseconds": LAG_MS})
+        time.sleep(FAULT_HOLD_SECONDS)
+        yield
+    finally:
+        client.call_lab_api(home, "replica-lag", {"milliseconds": original_lag})
+
+
+def _upgrade_minor_version(context: IncidentContext) -> Iterator[None]:
+    cluster = context.cluster
+    current_version = cluster.rds.describe_db_clusters(DBClusterIdentifier=cluster.name)["DBClusters"][0][
+        "EngineVersion"
+    ]
+    (version_info,) = cluster.rds.describe_db_engine_versions(
+        Engine="aurora-postgresql", EngineVersion=current_version
+    )["DBEngineVersions"]
+    targets = [
+        target["EngineVersion"]
+        for target in version_info["ValidUpgradeTarget"]
+        if not target["IsMajorVersionUpgrade"]
+    ]
+    if not targets:
+        raise UnsupportedIncidentError(
+            f"this machine has no newer minor version than PostgreSQL {current_version}"
+        )
+    context.mark_start()
+    cluster.rds.modify_db_cluster(
+        DBClusterIdentifier=cluster.name, EngineVersion=targets[-1], ApplyImmediately=True
+    )
+
+    def is_upgraded() -> bool:
+        description = cluster.rds.describe_db_clusters(DBClusterIdentifier=cluster.name)["DBClusters"][0]
+        return bool(description["EngineVersion"] == targets[-1])
+
+    cluster.wait_for(is_upgraded, f"{cluster.name} has version {targets[-1]}", UPGRADE_TIMEOUT_SECONDS)
+    yield
+
+
+def _switch_over_blue_green(context: IncidentContext) -> Iterator[None]:
+    """Switch over to a green cluster, and afterwards delete the blue cluster's instances."""
+    cluster, rds = context.cluster, context.cluster.rds
+    source = rds.describe_db_clusters(DBClusterIdentifier=cluster.name)["DBClusters"][0]["DBClusterArn"]
+    try:
+        response = rds.create_blue_green_deployment(
+            BlueGreenDeploymentName=f"{cluster.name}-green", Source=source
+        )
+    except rds.exceptions.ClientError as error:
+        raise UnsupportedIncidentError(error.response["Error"]["Message"].rstrip(".")) from error
+    deployment = {
+        "BlueGreenDeploymentIdentifier": response["BlueGreenDeployment"]["BlueGreenDeploymentIdentifier"]
+    }
+
+    def has_status(status: str) -> Callable[[], bool]:
+        return lambda: (
+            rds.describe_blue_green_deployments(**deployment)["BlueGreenDeployments"][0]["Status"] == status
+        )
+
+    cluster.wait_for(has_status("AVAILABLE"), "the green cluster is ready", UPGRADE_TIMEOUT_SECONDS)
+    context.mark_start()
+    rds.switchover_blue_green_deployment(**deployment)
+    cluster.wait_for(has_status("SWITCHOVER_COMPLETED"), "the switchover is over", UPGRADE_TIMEOUT_SECONDS)
+    yield
+    rds.delete_blue_green_deployment(**deployment)
+    for instance in cluster.cluster_status(f"{cluster.name}-old1")["instances"]:
+        rds.delete_db_instance(DBInstanceIdentifier=instance["id"])
+
+
+def _rotate_password(context: IncidentContext) -> Iterator[None]:
+    cluster = context.cluster
+    if not cluster.login.secret:
+        raise UnsupportedIncidentError(
+            "a program with a fixed password can't survive it: start the drill with --sign-in secret"
+        )
+    cluster.rds.modify_db_cluster(
+        DBClusterIdentifier=cluster.name, RotateMasterUserPassword=True, ApplyImmediately=True
+    )
+    cluster.wait_until_healthy()
+    _force_reconnect(context)
+    yield
+
+
+def _expire_tokens(context: IncidentContext) -> Iterator[None]:
+    cluster = context.cluster
+    if cluster.login.password or cluster.login.secret:
+        raise UnsupportedIncidentError(
+            "the program signs in with a password: start the drill with --sign-in token"
+        )
+    client.call_lab_api(cluster.home, "expire-tokens", {})
+    _force_reconnect(context)
+    yield
+
+
+def _force_reconnect(context: IncidentContext) -> None:
+    """Terminate the program's sessions, so that each has to sign in again."""
+    context.mark_start()
+    context.recorder.terminate_sessions()
+
+
+INCIDENTS = (
+    Incident("failover", "the writer failed over", _fail_over_writer),
+    Incident("crash", "the writer crashed while commits were on their way", _crash_writer),
+    Incident("cut", "a connection broke in the middle of a transaction", _cut_connection),
+    Incident("old-names", "DNS kept its old answers after a failover", _fail_over_with_stale_dns),
+    Incident(
+        "vanish",
+        "the writer vanished, and its connections stayed open",
+        _blackhole_writer,
+        hangs_connections=True,
+    ),
+    Incident("az", "the writer's AZ went down", _kill_writer_az, is_region_wide=True),
+    Incident("reader", "the readers went away", _kill_readers),
+    Incident("lag", "readers fell five seconds behind", _delay_readers),
+    Incident("upgrade", "the cluster got a new minor version", _upgrade_minor_version, is_permanent=True),
+    Incident(
+        "switchover", "a blue/green deployment switched over", _switch_over_blue_green, is_permanent=True
+    ),
+    Incident(
+        "password",
+        "its password was changed, and its connections were closed",
+        _rotate_password,
+        is_permanent=True,
+    ),
+    Incident("token", "its token had expired, and its connections were closed", _expire_tokens),
+)

@@ -1,4 +1,4 @@
-"""The program that goes through the drill: a process, what it prints, and the writes that it confirms."""
+"""Runs the program under test, and collects its output and the writes that it confirms."""
 
 from __future__ import annotations
 
@@ -18,41 +18,45 @@ from typing import IO
 import psutil
 
 from aurora_lab.emulator.runtime import ownership
-from aurora_lab.testing.names import Way
+from aurora_lab.testing.name_resolution import ResolutionStrategy
 
-CONFIRMED = re.compile(r"\bconfirmed (\S+) (\S+)\s*$")
-"""The line by which a program says that it believes a row to be stored: its table, and its key."""
-KEPT_LINES = 1000
-"""Node.js prints nearly 500 after an error in node-postgres: the whole connection."""
-END_SECONDS = 5.0
+CONFIRMATION_PATTERN = re.compile(r"\bconfirmed (\S+) (\S+)\s*$")
+"""Matches the line with which a program reports a row as stored. The groups are the table and the key."""
+MAX_OUTPUT_LINES = 1000
+"""After an error in node-postgres, Node.js prints the whole connection object, which takes nearly 500 lines."""
+STOP_TIMEOUT_SECONDS = 5.0
 
 
 @dataclass(frozen=True, slots=True)
-class Claim:
-    """A row that the program believes to be stored."""
+class ConfirmedWrite:
+    """A row that the program has reported as stored."""
 
     at: float
     table: str
     key: str
 
 
-class Program:
-    """Runs a command, again after each end. `log` gets everything that it prints."""
+class ProgramUnderTest:
+    """A command that can be started and stopped repeatedly. All of its output is copied to `log`."""
 
     def __init__(
-        self, command: Sequence[str], environment: Mapping[str, str], way: Way, log: IO[str] | None
+        self,
+        command: Sequence[str],
+        environment: Mapping[str, str],
+        strategy: ResolutionStrategy,
+        log: IO[str] | None,
     ) -> None:
-        self._command = [*way.prefix, *command]
-        self._environment = {**environment, **way.settings}
+        self._command = [*strategy.command_prefix, *command]
+        self._environment = {**environment, **strategy.variables}
         self._log = log
-        self._lines: deque[tuple[float, str]] = deque(maxlen=KEPT_LINES)
+        self._lines: deque[tuple[float, str]] = deque(maxlen=MAX_OUTPUT_LINES)
         self._reader: threading.Thread | None = None
-        self.claims: list[Claim] = []
-        self._note: Path | None = None
+        self.confirmed_writes: list[ConfirmedWrite] = []
+        self._process_group_file: Path | None = None
         self._process: subprocess.Popen[str] | None = None
 
     def start(self) -> None:
-        """Raises OSError if there is no such program."""
+        """Start the program. Raise OSError if it can't be executed."""
         self._lines.clear()
         self._process = ownership.popen(
             self._command,
@@ -65,72 +69,82 @@ class Program:
             errors="replace",
             start_new_session=True,
         )
-        self._note = ownership.record_process_group(self._process.pid)
-        self._reader = threading.Thread(target=self._read, args=(self._process.stdout,), daemon=True)
+        self._process_group_file = ownership.record_process_group(self._process.pid)
+        self._reader = threading.Thread(target=self._read_output, args=(self._process.stdout,), daemon=True)
         self._reader.start()
 
     @property
     def exit_code(self) -> int | None:
-        """None while it runs."""
+        """The exit code, or None while the program runs."""
         return self._process.poll() if self._process else None
 
     @property
-    def loaded(self) -> list[str]:
-        """The files that its processes have loaded, while it runs."""
-        found: list[str] = []
+    def loaded_files(self) -> list[str]:
+        """The files that the program's running processes have mapped into memory."""
+        paths: list[str] = []
         for process in self._processes():
-            with contextlib.suppress(psutil.Error, AttributeError):  # macOS doesn't tell
-                found += [part.path for part in process.memory_maps()]
-        return found
+            with contextlib.suppress(psutil.Error, AttributeError):  # not available on macOS
+                paths += [mapping.path for mapping in process.memory_maps()]
+        return paths
 
-    def connections(self, port: int) -> set[tuple[str, int]]:
-        """Its own address and port, for each of its connections to `port`."""
-        found: set[tuple[str, int]] = set()
+    def client_addresses(self, port: int) -> set[tuple[str, int]]:
+        """Return the local (address, port) of each of the program's IPv4 connections to `port`."""
+        addresses: set[tuple[str, int]] = set()
         for process in self._processes():
             with contextlib.suppress(psutil.Error):
-                ends = [each.laddr for each in process.net_connections("tcp") if port in each.raddr]
-                found |= {(end[0].removeprefix("::ffff:"), end[1]) for end in ends if end}
-        return {end for end in found if ":" not in end[0]}
+                local_addresses = [
+                    connection.laddr
+                    for connection in process.net_connections("tcp")
+                    if port in connection.raddr
+                ]
+                addresses |= {
+                    (address[0].removeprefix("::ffff:"), address[1]) for address in local_addresses if address
+                }
+        return {address for address in addresses if ":" not in address[0]}
 
     def _processes(self) -> list[psutil.Process]:
         if self._process is not None:
             with contextlib.suppress(psutil.Error):
-                first = psutil.Process(self._process.pid)
-                return [first, *first.children(recursive=True)]
+                root = psutil.Process(self._process.pid)
+                return [root, *root.children(recursive=True)]
         return []
 
-    def last_lines(self, since: float = 0.0) -> list[str]:
-        """What it printed last, without the writes that it confirmed. `since` is in seconds since the epoch."""
-        return [line for _, line in self.timed_lines(since)]
+    def recent_output(self, since: float = 0.0) -> list[str]:
+        """Return the lines printed after the Unix time `since`, without confirmations."""
+        return [line for _, line in self.timestamped_output(since)]
 
-    def timed_lines(self, since: float) -> list[tuple[float, str]]:
-        """`last_lines`, each with its moment."""
+    def timestamped_output(self, since: float) -> list[tuple[float, str]]:
+        """Return `recent_output` as (timestamp, line) pairs."""
         if self._reader is not None and self.exit_code is not None:
             self._reader.join(1)
-        return [(at, line) for at, line in list(self._lines) if at > since and not CONFIRMED.search(line)]
+        return [
+            (at, line)
+            for at, line in list(self._lines)
+            if at > since and not CONFIRMATION_PATTERN.search(line)
+        ]
 
     def stop(self) -> None:
-        """End it with all its processes, gently at first."""
+        """Stop the program's process group with SIGTERM, then SIGKILL."""
         if self._process is None:
             return
-        for number in (signal.SIGTERM, signal.SIGKILL):
+        for signum in (signal.SIGTERM, signal.SIGKILL):
             with contextlib.suppress(ProcessLookupError, PermissionError):
-                os.killpg(self._process.pid, number)
+                os.killpg(self._process.pid, signum)
             with contextlib.suppress(subprocess.TimeoutExpired):
-                self._process.wait(END_SECONDS)
+                self._process.wait(STOP_TIMEOUT_SECONDS)
         if self._reader is not None:
-            self._reader.join(END_SECONDS)
+            self._reader.join(STOP_TIMEOUT_SECONDS)
         self._process = None
-        if self._note is not None:
-            self._note.unlink(missing_ok=True)
+        if self._process_group_file is not None:
+            self._process_group_file.unlink(missing_ok=True)
 
-    def _read(self, output: IO[str]) -> None:
+    def _read_output(self, output: IO[str]) -> None:
         with output:
             for line in output:
                 self._lines.append((time.time(), line.rstrip("\n")))
-                if found := CONFIRMED.search(line):
-                    table = found[1].rpartition(".")[2].strip('"')
-                    self.claims.append(Claim(time.time(), table, found[2].strip("\"'")))
+                if match := CONFIRMATION_PATTERN.search(line):
+                    table = match[1].rpartition(".")[2].strip('"')
+                    self.confirmed_writes.append(ConfirmedWrite(time.time(), table, match[2].strip("\"'")))
                 if self._log is not None:
                     self._log.write(line)
                     self._log.flush()

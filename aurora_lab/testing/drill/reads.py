@@ -1,7 +1,8 @@
-"""Whether a program still reads: a service that writes on, but only shows errors or old pages, hasn't come through.
+"""Detects a program that still writes after an incident but has stopped reading.
 
-Each server counts the statements that have succeeded. A table is read while the count of a SELECT that names it grows,
-on whichever instance: a program may turn from a reader to the writer.
+Such a service shows only errors or stale pages, so it hasn't recovered. Each server counts its successful statements.
+A table is being read while the count of a SELECT that names it grows on any instance, because a program may switch
+from a reader to the writer.
 """
 
 from __future__ import annotations
@@ -13,65 +14,76 @@ from contextlib import suppress
 
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.runtime.timeouts import StallTimeout
-from aurora_lab.testing.cluster import READY_SECONDS, ProgramCluster
-from aurora_lab.testing.drill.evidence import Recorder
+from aurora_lab.testing.cluster import READY_TIMEOUT_SECONDS, ProgramCluster
+from aurora_lab.testing.drill.recorder import Recorder
 
-LOOK_SECONDS = 0.5
-"""A table that is read in two such times, one after the other, is read steadily."""
-SELECT = re.compile(r"(?:\s|\(|/\*.*?\*/|--[^\n]*\n)*(?:select|with)\b", re.IGNORECASE | re.DOTALL)
-AFTER_FROM = re.compile(r"""\b(?:from|join)[\s(]+(?:["`]?\w+["`]?\s*\.\s*)?["`]?(\w+)""", re.IGNORECASE)
+SAMPLE_SECONDS = 0.5
+"""A table counts as steadily read if it is read in two consecutive intervals of this length."""
+SELECT_PATTERN = re.compile(r"(?:\s|\(|/\*.*?\*/|--[^\n]*\n)*(?:select|with)\b", re.IGNORECASE | re.DOTALL)
+TABLE_NAME_PATTERN = re.compile(
+    r"""\b(?:from|join)[\s(]+(?:["`]?\w+["`]?\s*\.\s*)?["`]?(\w+)""", re.IGNORECASE
+)
 
-Counts = dict[str, Counter[str]]
-"""For each instance that answers, how often each table was read there."""
-
-
-def tables_in(statement: str) -> set[str]:
-    """The words of a SELECT that may be its tables, in lower case; none for other statements."""
-    return {name.lower() for name in AFTER_FROM.findall(statement)} if SELECT.match(statement) else set()
+ReadCounts = dict[str, Counter[str]]
+"""The number of reads of each table, for each instance that responds."""
 
 
-class Reads:
+def tables_in_select(statement: str) -> set[str]:
+    """Return the likely table names of a SELECT in lower case, or an empty set for other statements."""
+    return (
+        {name.lower() for name in TABLE_NAME_PATTERN.findall(statement)}
+        if SELECT_PATTERN.match(statement)
+        else set()
+    )
+
+
+class ReadMonitor:
     def __init__(self, cluster: ProgramCluster, recorder: Recorder) -> None:
         self._cluster, self._recorder = cluster, recorder
 
-    def steady(self) -> set[str]:
-        """Watch the program for a moment. Returns the tables that it reads all the time."""
-        before = self._counts()
+    def steadily_read_tables(self) -> set[str]:
+        """Watch the program briefly and return the tables that it reads continuously."""
+        before = self._fetch_read_counts()
         if not any(before.values()):
             return set()
-        tables = {name.lower() for name in self._recorder.tables()}
+        tables = {name.lower() for name in self._recorder.table_names()}
         for _ in range(2):
-            before, read = self._read_since(before)
-            tables &= read
+            before, read_tables = self._sample_reads(before)
+            tables &= read_tables
         return tables
 
-    def given_up(self, tables: set[str], seconds: float) -> list[str]:
-        """Those of the tables that the program doesn't read within `seconds`. They only count while a reader runs."""
-        left, before = set(tables), self._counts()
-        program, readers = StallTimeout(seconds), StallTimeout(READY_SECONDS)
-        while left and not program.expired():
-            before, read = self._read_since(before)
-            left -= read
-            others = self._cluster.roles()[1]
-            if others and not before.keys() & others:
-                if readers.expired():
+    def find_unread_tables(self, tables: set[str], seconds: float) -> list[str]:
+        """Return the `tables` that the program doesn't read within `seconds`.
+
+        The timeout restarts while all readers are down.
+        """
+        unread, before = set(tables), self._fetch_read_counts()
+        program_timeout, reader_timeout = StallTimeout(seconds), StallTimeout(READY_TIMEOUT_SECONDS)
+        while unread and not program_timeout.expired():
+            before, read_tables = self._sample_reads(before)
+            unread -= read_tables
+            reader_ids = self._cluster.writer_and_readers()[1]
+            if reader_ids and not before.keys() & reader_ids:
+                if reader_timeout.expired():
                     raise TimeoutError("no reader has come back")
-                program = StallTimeout(seconds)
-        return sorted(left)
+                program_timeout = StallTimeout(seconds)
+        return sorted(unread)
 
-    def _read_since(self, before: Counts) -> tuple[Counts, set[str]]:
-        """Wait a moment. Returns the new counts, and the tables that were read meanwhile."""
-        time.sleep(LOOK_SECONDS)
-        now = self._counts()
-        return now, {table for name in now.keys() & before.keys() for table in now[name] - before[name]}
+    def _sample_reads(self, before: ReadCounts) -> tuple[ReadCounts, set[str]]:
+        """Sleep for one interval. Return the new counts and the tables that were read during it."""
+        time.sleep(SAMPLE_SECONDS)
+        after = self._fetch_read_counts()
+        return after, {
+            table for instance in after.keys() & before.keys() for table in after[instance] - before[instance]
+        }
 
-    def _counts(self) -> Counts:
-        found: Counts = {}
+    def _fetch_read_counts(self) -> ReadCounts:
+        counts: ReadCounts = {}
         for instance in self._cluster.status()["instances"]:
             if (instance["status"], instance["server"]) == ("available", "running"):
-                with suppress(RegionError):  # it has just gone, or counts nothing
-                    counted: Counter[str] = Counter()
-                    for statement, calls in self._recorder.statements(instance["id"]):
-                        counted.update(dict.fromkeys(tables_in(statement or ""), int(calls)))
-                    found[instance["id"]] = counted
-        return found
+                with suppress(RegionError):  # the instance has just gone down, or has no statistics
+                    table_reads: Counter[str] = Counter()
+                    for statement, calls in self._recorder.statement_counts(instance["id"]):
+                        table_reads.update(dict.fromkeys(tables_in_select(statement or ""), int(calls)))
+                    counts[instance["id"]] = table_reads
+        return counts

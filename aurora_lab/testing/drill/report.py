@@ -1,4 +1,4 @@
-"""A drill's result for people, for programs, and for CI."""
+"""Formats a drill's results for the terminal, as JSON and as JUnit XML."""
 
 from __future__ import annotations
 
@@ -11,82 +11,87 @@ from rich.console import Console
 from rich.table import Table
 
 from aurora_lab.testing.drill.findings import Outcome
-from aurora_lab.testing.drill.run import MARK_SECONDS
+from aurora_lab.testing.drill.run import BUCKET_SECONDS
 
-LEVELS = " ▁▂▃▄▅▆▇█"
-NOTHING = "·"
-MOST_MARKS = 60
-NOT_LOOKED_FOR = "-"
-
-
-def picture(transactions: Sequence[int]) -> str:
-    """A mark for each piece of time: the higher, the more was stored; a dot where nothing was."""
-    shown = transactions[:MOST_MARKS]
-    most = max(shown, default=0)
-    return "".join(LEVELS[max(1, round(each / most * 8))] if each else NOTHING for each in shown)
+SPARKLINE_LEVELS = " ▁▂▃▄▅▆▇█"
+EMPTY_BUCKET = "·"
+MAX_BUCKETS = 60
+NOT_APPLICABLE = "-"
 
 
-def _lost(outcome: Outcome) -> str:
+def format_sparkline(transactions: Sequence[int]) -> str:
+    """Return one bar for each time bucket, scaled to its number of transactions, or a dot for an empty bucket."""
+    buckets = transactions[:MAX_BUCKETS]
+    peak = max(buckets, default=0)
+    return "".join(
+        SPARKLINE_LEVELS[max(1, round(count / peak * 8))] if count else EMPTY_BUCKET for count in buckets
+    )
+
+
+def _format_lost_count(outcome: Outcome) -> str:
     if outcome.lost or (outcome.confirmed and not outcome.unchecked):
         return str(len(outcome.lost))
-    return "not checked" if outcome.unchecked else NOT_LOOKED_FOR
+    return "not checked" if outcome.unchecked else NOT_APPLICABLE
 
 
-def _twice(outcome: Outcome) -> str:
+def _format_duplicate_count(outcome: Outcome) -> str:
     if outcome.alike and not outcome.twice:
         return "not checked"
-    return str(outcome.twice) if outcome.twice or outcome.unanswered else NOT_LOOKED_FOR
+    return str(outcome.twice) if outcome.twice or outcome.unanswered else NOT_APPLICABLE
 
 
-def show(outcomes: Sequence[Outcome], console: Console, *, examples: bool = True) -> None:
-    """A line for each incident, then what is to be said of each; with `examples`, code that mends its mistakes."""
-    several = any(outcome.strikes > 1 for outcome in outcomes)
+def print_report(outcomes: Sequence[Outcome], console: Console, *, examples: bool = True) -> None:
+    """Print a table with one row per incident, then each incident's summary.
+
+    With `examples`, add code that fixes the mistakes.
+    """
+    has_repeats = any(outcome.strikes > 1 for outcome in outcomes)
     table = Table(box=None, pad_edge=False, header_style="bold", padding=(0, 2, 0, 0))
     table.add_column("incident")
-    if several:
+    if has_repeats:
         table.add_column("held", justify="right")
     for name in ("database\naway", "your program\nback after", "lost", "twice"):
         table.add_column(name, justify="right")
-    table.add_column(f"\nstored transactions, a mark for {MARK_SECONDS:g} s")
+    table.add_column(f"\nstored transactions, a mark for {BUCKET_SECONDS:g} s")
     for outcome in outcomes:
         if outcome.skipped:
             table.add_row(f"[dim]- {outcome.incident}[/]")
             continue
-        back = f"{outcome.gap:.1f} s" if outcome.wrote_again else "not back"
+        recovery_time = f"{outcome.gap:.1f} s" if outcome.wrote_again else "not back"
         table.add_row(
             f"[{'red' if outcome.mistakes else 'green'}]{'✗' if outcome.mistakes else '✓'}[/] {outcome.incident}",
-            *([f"{outcome.held} of {outcome.strikes}"] if several else []),
+            *([f"{outcome.injections_survived} of {outcome.strikes}"] if has_repeats else []),
             f"{outcome.away:.1f} s",
-            back,
-            _lost(outcome),
-            _twice(outcome),
-            picture(outcome.transactions),
+            recovery_time,
+            _format_lost_count(outcome),
+            _format_duplicate_count(outcome),
+            format_sparkline(outcome.transactions),
         )
     console.print(table)
     for outcome in outcomes:
         console.print()
         console.print(f"When {outcome.what}:", style="bold", markup=False)
-        lines = [*outcome.sentence.splitlines(), *(outcome.examples if examples else ())]
+        lines = [*outcome.summary.splitlines(), *(outcome.examples if examples else ())]
         console.print(*(f"  {line}" for line in lines), sep="\n", markup=False)
 
 
-def as_data(outcomes: Sequence[Outcome], seed: int) -> dict[str, Any]:
-    listed = [
+def build_json_report(outcomes: Sequence[Outcome], seed: int) -> dict[str, Any]:
+    incidents = [
         {
             **asdict(outcome),
-            "delay": outcome.delay,
-            "held": outcome.held,
+            "delay": outcome.recovery_delay,
+            "held": outcome.injections_survived,
             "passed": outcome.passed,
             "examples": outcome.examples,
-            "sentence": outcome.sentence,
+            "sentence": outcome.summary,
         }
         for outcome in outcomes
     ]
-    return {"seed": seed, "passed": all(outcome.passed for outcome in outcomes), "incidents": listed}
+    return {"seed": seed, "passed": all(outcome.passed for outcome in outcomes), "incidents": incidents}
 
 
-def as_junit(outcomes: Sequence[Outcome], seed: int) -> bytes:
-    """A test for each incident."""
+def build_junit_report(outcomes: Sequence[Outcome], seed: int) -> bytes:
+    """Return JUnit XML with one test case per incident."""
     failed = sum(bool(outcome.mistakes) for outcome in outcomes)
     suite = ElementTree.Element(
         "testsuite", name=f"aurora-lab drill, seed {seed}", tests=str(len(outcomes)), failures=str(failed)
@@ -98,12 +103,12 @@ def as_junit(outcomes: Sequence[Outcome], seed: int) -> bytes:
         )
         if outcome.skipped:
             kind = "error" if outcome.went_wrong else "skipped"
-            ElementTree.SubElement(case, kind, message=_printable(outcome.skipped))
+            ElementTree.SubElement(case, kind, message=_strip_unprintable(outcome.skipped))
         if outcome.mistakes:
-            ElementTree.SubElement(case, "failure", message=_printable(outcome.sentence))
+            ElementTree.SubElement(case, "failure", message=_strip_unprintable(outcome.summary))
     return bytes(ElementTree.tostring(suite, encoding="utf-8", xml_declaration=True))
 
 
-def _printable(text: str) -> str:
-    """The text without characters that XML can't have, such as a terminal's colors."""
+def _strip_unprintable(text: str) -> str:
+    """Remove the characters that XML doesn't allow, such as terminal escape codes."""
     return "".join(character for character in text if character.isprintable() or character in "\n\t")

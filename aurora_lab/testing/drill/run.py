@@ -13,407 +13,483 @@ from botocore.exceptions import BotoCoreError, ClientError
 
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_until
-from aurora_lab.testing.cluster import READY_SECONDS, ProgramCluster
-from aurora_lab.testing.drill import evidence, sockets
-from aurora_lab.testing.drill.examples import driver_for
-from aurora_lab.testing.drill.findings import Limits, Outcome, ending, errors_go_on, judge, new_error, telling
-from aurora_lab.testing.drill.incidents import LACKING, Incident, NotHereError, Scene
-from aurora_lab.testing.drill.output import at_exit, last_words
-from aurora_lab.testing.drill.program import Program
-from aurora_lab.testing.drill.reads import Reads
-from aurora_lab.testing.drill.recorders import recorder_of
-from aurora_lab.testing.pulse import DrillPulse
+from aurora_lab.testing.cluster import READY_TIMEOUT_SECONDS, ProgramCluster
+from aurora_lab.testing.drill import duplicates, lost_writes, sockets
+from aurora_lab.testing.drill.examples import detect_driver
+from aurora_lab.testing.drill.findings import (
+    Limits,
+    Outcome,
+    describe_exit,
+    has_recurring_errors,
+    last_new_error,
+    output_excerpt,
+    record_mistakes,
+)
+from aurora_lab.testing.drill.incidents import (
+    UNSUPPORTED_INCIDENTS,
+    Incident,
+    IncidentContext,
+    UnsupportedIncidentError,
+)
+from aurora_lab.testing.drill.output import find_exit_message, lines_before_exit
+from aurora_lab.testing.drill.program import ProgramUnderTest
+from aurora_lab.testing.drill.reads import ReadMonitor
+from aurora_lab.testing.drill.recorder_factory import create_recorder
+from aurora_lab.testing.write_probe import DrillProbe
 
-FIRST_WRITE_SECONDS = 60.0
-"""On a busy machine, even a small Java program needs more than half of that."""
-CALM_SECONDS = 1.0
-"""How long the program has to write before an incident, and after it."""
-PAUSE_SECONDS = 0.5
-"""A pause between two writes that is no interruption, however quick a program is otherwise."""
-MARK_SECONDS = 0.2
-"""The time that one mark of the picture stands for."""
-CALM_MARKS = round(CALM_SECONDS / MARK_SECONDS)
-LOOK_SECONDS = 0.05
-WATCH_SECONDS = 3.0
-"""How long the program's work is counted, to see whether some of its workers have ended."""
-LESS_WORK = 0.8
-"""Up to this share of its usual transactions, a program clearly does less."""
-BUSY = 3
-"""A session that stored so many transactions just before an incident was at work."""
-MORE_STRIKES = 20
-"""How many strikes are added at most for a program that keeps losing connections."""
-PEACE_SECONDS = 30.0
-"""How long a program is watched at most, to see whether it stops reading by itself."""
-TROUBLE = (TimeoutError, RegionError, BotoCoreError, ClientError, psycopg.Error, pymysql.Error)
-"""What can go wrong with the cluster, or on the way to it, and is no fault of the program's."""
+FIRST_WRITE_TIMEOUT_SECONDS = 60.0
+"""On a busy machine, even a small Java program needs more than half of this."""
+STEADY_SECONDS = 1.0
+"""The time for which the program must write steadily before and after an incident."""
+TOLERATED_PAUSE_SECONDS = 0.5
+"""A pause up to this length never counts as an interruption, however fast the program usually writes."""
+BUCKET_SECONDS = 0.2
+"""The time that one bar of the report's sparkline covers."""
+BASELINE_BUCKETS = round(STEADY_SECONDS / BUCKET_SECONDS)
+POLL_SECONDS = 0.05
+THROUGHPUT_SAMPLE_SECONDS = 3.0
+"""The time over which throughput is measured to detect workers that have exited."""
+DEGRADED_THROUGHPUT_RATIO = 0.8
+"""Throughput up to this share of the baseline counts as clearly reduced."""
+MIN_ACTIVE_TRANSACTIONS = 3
+"""A session counts as active if it committed this many transactions just before an incident."""
+MAX_EXTRA_INJECTIONS = 20
+"""The limit on additional injections for a program that keeps losing connections."""
+MAX_CONTROL_RUN_SECONDS = 30.0
+"""The limit on a run without faults that shows whether a program stops reading by itself."""
+INFRASTRUCTURE_ERRORS = (TimeoutError, RegionError, BotoCoreError, ClientError, psycopg.Error, pymysql.Error)
+"""Failures of the cluster, or of the drill's connection to it, for which the program isn't to blame."""
 
 
 class DrillError(Exception):
-    """The drill can't go on; the message is for the person who started it."""
+    """The drill can't continue. The message is meant for the user."""
 
 
-def another_strike(strikes: Sequence[Outcome], wanted: int) -> bool:
-    """Whether an incident happens again: until the first mistake, or `wanted` times in a row without a loss.
+def needs_another_injection(outcomes: Sequence[Outcome], repeats: int) -> bool:
+    """Return whether to inject an incident again, given the outcomes so far.
 
-    A worker that has ended hides behind the others, until the last one has. So the count starts again whenever fewer
-    of the program's connections write than ever before.
+    It is repeated until the first mistake, or until `repeats` injections in a row have cost no session. The remaining
+    workers hide one that has exited, so the count restarts whenever the number of writing sessions reaches a new low.
     """
-    if not strikes:
+    if not outcomes:
         return True
-    if strikes[-1].mistakes or wanted == 1 or len(strikes) >= wanted + MORE_STRIKES:
+    if outcomes[-1].mistakes or repeats == 1 or len(outcomes) >= repeats + MAX_EXTRA_INJECTIONS:
         return False
-    writing = [strikes[0].sessions_before, *(each.sessions_after for each in strikes)]
-    last_loss = writing.index(min(writing)) if writing[-1] < writing[0] else 0
-    return len(strikes) - last_loss < wanted
+    session_counts = [outcomes[0].sessions_before, *(outcome.sessions_after for outcome in outcomes)]
+    last_loss = session_counts.index(min(session_counts)) if session_counts[-1] < session_counts[0] else 0
+    return len(outcomes) - last_loss < repeats
 
 
-def _worst(strikes: Sequence[Outcome]) -> Outcome:
-    """The worst strike, with what is to be said of all of them."""
-    worst = max(strikes, key=lambda each: (bool(each.mistakes), each.fewer_sessions, each.delay))
-    worst.strikes = len(strikes)
-    # A pool may use fewer connections for a moment. Workers that have ended are still missing in the end.
-    worst.sessions_before, worst.sessions_after = strikes[0].sessions_before, strikes[-1].sessions_after
-    worst.alike = any(each.alike for each in strikes)
-    worst.unchecked = sorted({table for each in strikes for table in each.unchecked})
+def _merge_outcomes(outcomes: Sequence[Outcome]) -> Outcome:
+    """Return the worst of an incident's outcomes, updated with the totals of all of them."""
+    worst = max(
+        outcomes,
+        key=lambda outcome: (bool(outcome.mistakes), outcome.has_fewer_sessions, outcome.recovery_delay),
+    )
+    worst.strikes = len(outcomes)
+    # Compare the first count with the last. A pool may shrink briefly, but workers that have exited stay missing.
+    worst.sessions_before, worst.sessions_after = outcomes[0].sessions_before, outcomes[-1].sessions_after
+    worst.alike = any(outcome.alike for outcome in outcomes)
+    worst.unchecked = sorted({table for outcome in outcomes for table in outcome.unchecked})
     return worst
 
 
 class Drill:
-    """`seed` decides the order of the incidents, and their moments."""
+    """Runs a program through incidents and measures how it recovers. `seed` determines their order and timing."""
 
     def __init__(
         self,
         cluster: ProgramCluster,
-        program: Program,
+        program: ProgramUnderTest,
         limits: Limits,
         seed: int,
         progress: Callable[[str], None] = lambda _step: None,
         *,
-        left_out: Mapping[str, str] | None = None,
-        restarts: bool = False,
-        first_write: float = FIRST_WRITE_SECONDS,
-        notes: str = "",
-        strikes: int = 1,
-        reads: bool = False,
+        skip_reasons: Mapping[str, str] | None = None,
+        restart_on_exit: bool = False,
+        first_write_timeout: float = FIRST_WRITE_TIMEOUT_SECONDS,
+        history_table: str = "",
+        repeats: int = 1,
+        check_reads: bool = False,
     ) -> None:
-        """`left_out` has the reasons for incidents that aren't to happen, by their names.
+        """Start recording the program's writes.
 
-        With `restarts`, the program is started again when it ends, and that is no mistake. It has `first_write` seconds
-        for its first write. A table `notes` keeps all that it wrote, and when. An incident that can be repeated
-        happens `strikes` times, since it's a matter of luck what one strike hits: see `another_strike`. With `reads`,
-        the program has to go on reading, too.
+        - `skip_reasons` maps the names of incidents to skip to the reason.
+        - `restart_on_exit` restarts the program when it exits, which then isn't a mistake.
+        - `first_write_timeout` is the number of seconds that the program has for its first write.
+        - `history_table` names a table that keeps all of the program's writes and their times.
+        - `repeats` is the number of injections of each repeatable incident, because a single one hits a random point
+          in the program. See `needs_another_injection`.
+        - `check_reads` requires the program to keep reading, too.
         """
         self._cluster = cluster
         self._program = program
         self._limits = limits
-        self._chance = random.Random(seed)
+        self._rng = random.Random(seed)
         self._progress = progress
-        self._left_out = {**(left_out or {}), **LACKING.get(cluster.engine, {})}
-        self._restarts = restarts
-        self._first_write = first_write
-        self._notes = notes
-        self._strikes = strikes
-        self._works = False
-        """Whether the program runs, and has come through the last incident."""
-        self._started = 0.0
-        self._scenes: list[Scene] = []
-        """Those of the incident that is going on."""
-        self._recorder = recorder_of(cluster)
-        self._confirmed, self._looked = evidence.Confirmed(self._recorder), 0
-        self._reads = Reads(cluster, self._recorder) if reads else None
+        self._skip_reasons = {**(skip_reasons or {}), **UNSUPPORTED_INCIDENTS.get(cluster.engine, {})}
+        self._restart_on_exit = restart_on_exit
+        self._first_write_timeout = first_write_timeout
+        self._history_table = history_table
+        self._repeats = repeats
+        self._is_program_healthy = False
+        """Whether the program is running and has recovered from the last incident."""
+        self._started_at = 0.0
+        self._contexts: list[IncidentContext] = []
+        """One context for each injection of the current incident."""
+        self._recorder = create_recorder(cluster)
+        self._lost_write_detector, self._checked_write_count = (
+            lost_writes.LostWriteDetector(self._recorder),
+            0,
+        )
+        self._read_monitor = ReadMonitor(cluster, self._recorder) if check_reads else None
         self._recorder.start()
 
     def run(
         self,
         incidents: Sequence[Incident],
         *,
-        in_turn: bool = False,
-        keep: Callable[[Outcome], None] = lambda _outcome: None,
+        in_order: bool = False,
+        on_outcome: Callable[[Outcome], None] = lambda _outcome: None,
     ) -> list[Outcome]:
-        """`keep` gets each result as it comes. Raises DrillError if the program doesn't keep writing by itself.
+        """Run the incidents in random order, and pass each outcome to `on_outcome` as soon as it is known.
 
-        `in_turn`, the incidents keep their order, and the first mistake ends the drill.
+        With `in_order`, keep their order and stop at the first failure. Raise DrillError if the program doesn't keep
+        writing even without faults.
         """
-        chosen = incidents if in_turn else self._chance.sample(incidents, len(incidents))
+        ordered = incidents if in_order else self._rng.sample(incidents, len(incidents))
         outcomes: list[Outcome] = []
         with ExitStack() as stack:
-            # Last, since whoever still writes could be in a deadlock with it.
-            stack.callback(self._recorder.stop, self._notes)
-            pulse = stack.enter_context(closing(self._recorder.pulse()))
+            # The recorder stops last, because it could deadlock with a client that still writes.
+            stack.callback(self._recorder.stop, self._history_table)
+            probe = stack.enter_context(closing(self._recorder.start_probe()))
             stack.callback(self._program.stop)
-            for incident in chosen:
-                outcomes.append(self._go_through(incident, pulse))
-                keep(outcomes[-1])
-                if in_turn and not outcomes[-1].passed:
+            for incident in ordered:
+                outcomes.append(self._run_incident(incident, probe))
+                on_outcome(outcomes[-1])
+                if in_order and not outcomes[-1].passed:
                     break
         return outcomes
 
-    def _start(self, pulse: DrillPulse) -> None:
+    def _start_program(self, probe: DrillProbe) -> None:
+        """Start the program and wait for its first write. May raise DrillError."""
         self._progress("waiting for the program's first write")
-        began, patience = time.time(), StallTimeout(self._first_write)
-        self._started = began
+        began, timeout = time.time(), StallTimeout(self._first_write_timeout)
+        self._started_at = began
         try:
             self._program.start()
         except OSError as error:
             raise DrillError(f"The program can't be started: {error}.") from error
-        while pulse.program_wrote < began:
+        while probe.last_program_write < began:
             if self._program.exit_code is not None:
                 raise DrillError(
-                    f"The program {ending(self._program.exit_code)} before it had written anything. "
-                    f"{self._said()}"
+                    f"The program {describe_exit(self._program.exit_code)} before it had written anything. "
+                    f"{self._describe_output()}"
                 )
-            if patience.expired():
+            if timeout.expired():
                 raise DrillError(
-                    f"The program wrote nothing to the cluster in {self._first_write:.0f} s. It has to connect with "
-                    "$DATABASE_URL, or the other variables that `aurora-lab drill --help` lists, and to keep writing. "
-                    f"{self._said()}"
+                    f"The program wrote nothing to the cluster in {self._first_write_timeout:.0f} s. It has to "
+                    "connect with $DATABASE_URL, or the other variables that `aurora-lab drill --help` lists, and to "
+                    "keep writing. "
+                    f"{self._describe_output()}"
                 )
-            time.sleep(LOOK_SECONDS)
+            time.sleep(POLL_SECONDS)
 
-    def _said(self) -> str:
-        lines = telling(self._program.last_lines())
+    def _describe_output(self) -> str:
+        lines = output_excerpt(self._program.recent_output())
         return "\n".join(["It printed:", *lines]) if lines else "It printed nothing."
 
-    def _go_through(self, incident: Incident, pulse: DrillPulse) -> Outcome:
-        """The worst of an incident's strikes."""
-        if reason := self._left_out.get(incident.name):
-            return Outcome(incident.name, incident.what, skipped=reason)
-        strikes: list[Outcome] = []
-        self._scenes.clear()
+    def _run_incident(self, incident: Incident, probe: DrillProbe) -> Outcome:
+        """Inject an incident as often as needed, and return the worst outcome."""
+        if reason := self._skip_reasons.get(incident.name):
+            return Outcome(incident.name, incident.description, skipped=reason)
+        outcomes: list[Outcome] = []
+        self._contexts.clear()
         try:
             try:
-                while another_strike(strikes, 1 if incident.stays else self._strikes):
-                    strikes.append(self._strike(incident, pulse))
-            except NotHereError as error:
-                if not strikes:
-                    return Outcome(incident.name, incident.what, skipped=str(error))
-            worst = _worst(strikes)
-            if self._strikes > 1 and worst.fewer_sessions and not worst.mistakes:
-                self._look_for_workers(worst, sum(strikes[0].transactions[:CALM_MARKS]) / CALM_SECONDS, pulse)
-        except TROUBLE as error:
-            self._works = False
-            with suppress(*TROUBLE):
-                self._cluster.wait()
-            why = f"the drill itself failed, not your program ({' '.join(str(error).split()).rstrip('.')})"
-            return Outcome(incident.name, incident.what, skipped=why, went_wrong=True)
+                while needs_another_injection(outcomes, 1 if incident.is_permanent else self._repeats):
+                    outcomes.append(self._inject_and_measure(incident, probe))
+            except UnsupportedIncidentError as error:
+                if not outcomes:
+                    return Outcome(incident.name, incident.description, skipped=str(error))
+            worst = _merge_outcomes(outcomes)
+            if self._repeats > 1 and worst.has_fewer_sessions and not worst.mistakes:
+                self._detect_lost_workers(
+                    worst, sum(outcomes[0].transactions[:BASELINE_BUCKETS]) / STEADY_SECONDS, probe
+                )
+        except INFRASTRUCTURE_ERRORS as error:
+            self._is_program_healthy = False
+            with suppress(*INFRASTRUCTURE_ERRORS):
+                self._cluster.wait_until_healthy()
+            failure = (
+                f"the drill itself failed, not your program ({' '.join(str(error).split()).rstrip('.')})"
+            )
+            return Outcome(incident.name, incident.description, skipped=failure, went_wrong=True)
         return worst
 
-    def _strike(self, incident: Incident, pulse: DrillPulse) -> Outcome:
-        """Raises NotHereError, and TROUBLE."""
+    def _inject_and_measure(self, incident: Incident, probe: DrillProbe) -> Outcome:
+        """Inject an incident once. May raise `UnsupportedIncidentError` or one of `INFRASTRUCTURE_ERRORS`."""
         cluster, program, recorder = self._cluster, self._program, self._recorder
-        calm, pace = self._at_work(pulse)
-        recorder.settle()
-        read = self._reads.steady() if self._reads else set()
-        driver = driver_for(program.loaded, cluster.engine)
+        baseline_start, write_interval = self._ensure_steady_writes(probe)
+        recorder.prepare_for_fault()
+        read_tables = self._read_monitor.steadily_read_tables() if self._read_monitor else set()
+        driver = detect_driver(program.loaded_files, cluster.engine)
         outcome = Outcome(
-            incident.name, incident.what, pace=pace, driver=driver, engine=cluster.engine, mute=incident.mute
+            incident.name,
+            incident.description,
+            pace=write_interval,
+            driver=driver,
+            engine=cluster.engine,
+            mute=incident.hangs_connections,
         )
-        refusals, usual = recorder.refusals(), program.last_lines(calm)
-        scene = Scene(cluster, recorder, self._chance)
-        self._scenes.append(scene)
-        self._progress(incident.what)
-        with incident.on(scene):
-            # A server that has vanished can't be asked.
-            later = refusals if incident.mute else recorder.refusals()
-            back = self._back(pulse, pace)
-            begin, end = scene.began, time.time()
-            if back is not None:
-                # A worker that ended at its first refusal is gone by now: further ones are of a live worker.
-                latest = None if incident.mute else recorder.refusals()
-                outcome.silent = self._silent(calm, begin, back)
-                outcome.refusals_go_on = latest is not None and latest()[0] > 0
-                if read and self._reads and not outcome.silent:
-                    outcome.unread = self._reads.given_up(read, self._limits.gap + pace)
-                if incident.mute:
-                    outcome.waiting = self._waiting()
-                quiet = time.time() - pulse.program_wrote
-                if (outcome.silent or outcome.unread) and quiet > self._limits.gap + pace:
-                    # It only finished what it had begun: all of it has stopped, not a part.
-                    back, end, outcome.silent, outcome.unread = None, time.time(), [], []
-            outcome.wrote_again = back is not None
-            # Undoing it may break a connection that only hung.
-            outcome.exit_code, said = program.exit_code, program.last_lines(begin)
-            outcome.errors_go_on = errors_go_on(
-                program.timed_lines(max(begin, pulse.since)), usual, time.time()
+        count_refusals, baseline_output = (
+            recorder.start_refusal_counter(),
+            program.recent_output(baseline_start),
+        )
+        context = IncidentContext(cluster, recorder, self._rng)
+        self._contexts.append(context)
+        self._progress(incident.description)
+        with incident.inject(context):
+            # A server that has vanished can't be queried.
+            count_later_refusals = (
+                count_refusals if incident.hangs_connections else recorder.start_refusal_counter()
             )
-            undone = time.time()
-        self._works = outcome.wrote_again and not outcome.silent and not outcome.unread
-        outcome.note = scene.note
+            recovered_at = self._wait_for_program_recovery(probe, write_interval)
+            begin, end = context.started_at, time.time()
+            if recovered_at is not None:
+                # A worker that exited at its first refusal is gone by now, so later refusals come from a live worker.
+                count_latest_refusals = (
+                    None if incident.hangs_connections else recorder.start_refusal_counter()
+                )
+                outcome.silent = self._find_unwritten_tables(baseline_start, begin, recovered_at)
+                outcome.refusals_go_on = count_latest_refusals is not None and count_latest_refusals()[0] > 0
+                if read_tables and self._read_monitor and not outcome.silent:
+                    outcome.unread = self._read_monitor.find_unread_tables(
+                        read_tables, self._limits.gap + write_interval
+                    )
+                if incident.hangs_connections:
+                    outcome.waiting = self._count_hung_connections()
+                idle_seconds = time.time() - probe.last_program_write
+                if (outcome.silent or outcome.unread) and idle_seconds > self._limits.gap + write_interval:
+                    # It only finished the work in progress. The whole program has stopped, not just a part.
+                    recovered_at, end, outcome.silent, outcome.unread = None, time.time(), [], []
+            outcome.wrote_again = recovered_at is not None
+            # Read these now, because undoing the fault may break a connection that only hung.
+            outcome.exit_code, output = program.exit_code, program.recent_output(begin)
+            outcome.errors_go_on = has_recurring_errors(
+                program.timestamped_output(max(begin, probe.up_since)), baseline_output, time.time()
+            )
+            undone_at = time.time()
+        self._is_program_healthy = outcome.wrote_again and not outcome.silent and not outcome.unread
+        outcome.note = context.note
         if outcome.exit_code is None:
-            outcome.last_line = new_error(said, usual)
+            outcome.last_line = last_new_error(output, baseline_output)
         else:
-            outcome.last_line = last_words(at_exit(program.timed_lines(begin)))
-        outcome.refused_writes, outcome.refused_logins = refusals()
-        outcome.still_refused = outcome.refused_writes > 0 and later()[0] > 0
-        cluster.wait()
-        if incident.mute:
+            outcome.last_line = find_exit_message(lines_before_exit(program.timestamped_output(begin)))
+        outcome.refused_writes, outcome.refused_logins = count_refusals()
+        outcome.still_refused = outcome.refused_writes > 0 and count_later_refusals()[0] > 0
+        cluster.wait_until_healthy()
+        if incident.hangs_connections:
             outcome.woke = wait_until(
-                lambda: new_error(program.last_lines(undone), usual), CALM_SECONDS if outcome.waiting else 0
+                lambda: last_new_error(program.recent_output(undone_at), baseline_output),
+                STEADY_SECONDS if outcome.waiting else 0,
             )
-        if outcome.exit_code is not None:  # it may have ended long before the database was back
-            wait_until(lambda: pulse.last > end, READY_SECONDS)
-            end = next((at for at in pulse.answers if at > end), end)
-        outcome.away = pulse.away(begin, end)
-        self._read_notes(outcome, scene, calm, back, end)
+        if outcome.exit_code is not None:  # it may have exited long before the database recovered
+            wait_until(lambda: probe.last_success > end, READY_TIMEOUT_SECONDS)
+            end = next((at for at in probe.success_times if at > end), end)
+        outcome.away = probe.longest_downtime(begin, end)
+        self._analyze_writes(outcome, context, baseline_start, recovered_at, end)
         if outcome.unread:
             outcome.unread = (
-                [] if outcome.exit_code is not None else self._read_in_peace(outcome.unread, pulse)
+                []
+                if outcome.exit_code is not None
+                else self._tables_read_without_faults(outcome.unread, probe)
             )
-        judge(outcome, self._limits)
+        record_mistakes(outcome, self._limits)
         return outcome
 
-    def _read_notes(
-        self, outcome: Outcome, scene: Scene, calm: float, back: float | None, end: float
+    def _analyze_writes(
+        self,
+        outcome: Outcome,
+        context: IncidentContext,
+        baseline_start: float,
+        recovered_at: float | None,
+        end: float,
     ) -> None:
-        """Fill in what the program has stored since the `calm`. It was `back` at that moment, if at all."""
-        program, recorder, begin = self._program, self._recorder, scene.began
-        outcome.gap = recorder.longest_gap(begin, end)
-        counts = recorder.counts(begin - CALM_SECONDS, end, MARK_SECONDS)
-        marks = max(1, int((end - begin + CALM_SECONDS) / MARK_SECONDS))
-        outcome.transactions = [counts.get(number, 0) for number in range(marks)]
-        if back is not None:
-            outcome.sessions_before = sum(count >= BUSY for count in recorder.sessions(calm, begin))
-            outcome.sessions_after = len(recorder.sessions(back, time.time()))
-        claims = program.claims[self._looked :]
-        self._looked += len(claims)
-        outcome.confirmed, outcome.unanswered = len(claims), len(scene.untold)
-        outcome.lost, outcome.unchecked = self._confirmed.look(claims)
-        outcome.lost += scene.lost
-        # A job queue tries again seconds later, so the strike before is looked at once more.
-        found = [
-            evidence.doubles(recorder, each.untold, each.began - CALM_SECONDS) for each in self._scenes[-2:]
-        ]
-        outcome.twice, outcome.alike = max(each or 0 for each in found), None in found
-        if not self._notes:
-            self._confirmed.forgot = recorder.forget()
+        """Fill in the gaps, sessions, lost writes and duplicates of `outcome` from the recorded writes.
 
-    def _at_work(self, pulse: DrillPulse) -> tuple[float, float]:
-        """See that the program writes steadily. Returns since when, and its pace. Raises DrillError."""
-        if not self._works:
+        `recovered_at` is None if the program didn't recover.
+        """
+        program, recorder, begin = self._program, self._recorder, context.started_at
+        outcome.gap = recorder.longest_write_gap(begin, end)
+        counts = recorder.transactions_per_bucket(begin - STEADY_SECONDS, end, BUCKET_SECONDS)
+        bucket_count = max(1, int((end - begin + STEADY_SECONDS) / BUCKET_SECONDS))
+        outcome.transactions = [counts.get(bucket, 0) for bucket in range(bucket_count)]
+        if recovered_at is not None:
+            outcome.sessions_before = sum(
+                count >= MIN_ACTIVE_TRANSACTIONS
+                for count in recorder.transactions_per_session(baseline_start, begin)
+            )
+            outcome.sessions_after = len(recorder.transactions_per_session(recovered_at, time.time()))
+        confirmed_writes = program.confirmed_writes[self._checked_write_count :]
+        self._checked_write_count += len(confirmed_writes)
+        outcome.confirmed, outcome.unanswered = len(confirmed_writes), len(context.unacknowledged)
+        outcome.lost, outcome.unchecked = self._lost_write_detector.find_lost_rows(confirmed_writes)
+        outcome.lost += context.lost_rows
+        # A job queue retries seconds later, so check the previous injection again, too.
+        duplicate_counts = [
+            duplicates.count_duplicate_transactions(
+                recorder, item.unacknowledged, item.started_at - STEADY_SECONDS
+            )
+            for item in self._contexts[-2:]
+        ]
+        outcome.twice, outcome.alike = max(item or 0 for item in duplicate_counts), None in duplicate_counts
+        if not self._history_table:
+            self._lost_write_detector.records_pruned = recorder.prune_records()
+
+    def _ensure_steady_writes(self, probe: DrillProbe) -> tuple[float, float]:
+        """Wait until the program writes steadily, restarting it if needed. May raise DrillError.
+
+        Return the start of the steady period and the longest interval between two writes.
+        """
+        if not self._is_program_healthy:
             self._program.stop()
-            self._start(pulse)
-        calm, pace = time.time(), self._pace(pulse)
-        if pace is not None and pace > CALM_SECONDS:  # it may only have paused as it started
-            again = self._pace(pulse)
-            pace = again and min(pace, again)
-        time.sleep(self._chance.random())
-        if pace is not None and (self._restarts or self._program.exit_code is None):
-            return calm, pace
-        if self._works:  # the last incident may have done that to it after all
-            self._works = False
-            return self._at_work(pulse)
+            self._start_program(probe)
+        baseline_start, write_interval = time.time(), self._measure_write_interval(probe)
+        if (
+            write_interval is not None and write_interval > STEADY_SECONDS
+        ):  # it may only have paused during start-up
+            second_interval = self._measure_write_interval(probe)
+            write_interval = second_interval and min(write_interval, second_interval)
+        time.sleep(self._rng.random())
+        if write_interval is not None and (self._restart_on_exit or self._program.exit_code is None):
+            return baseline_start, write_interval
+        if self._is_program_healthy:  # this may be a late effect of the last incident
+            self._is_program_healthy = False
+            return self._ensure_steady_writes(probe)
         code = self._program.exit_code
-        what = f"wrote nothing more for {self._first_write:.0f} s" if code is None else ending(code)
+        problem = (
+            f"wrote nothing more for {self._first_write_timeout:.0f} s"
+            if code is None
+            else describe_exit(code)
+        )
         raise DrillError(
-            f"The program {what}, though nothing had happened to its cluster since its start. It has to keep "
-            f"writing. {self._said()}"
+            f"The program {problem}, though nothing had happened to its cluster since its start. It has to keep "
+            f"writing. {self._describe_output()}"
         )
 
-    def _pace(self, pulse: DrillPulse) -> float | None:
-        """Watch the program write for a while. The longest time between two writes; None if it stops."""
-        last, pace, patience = pulse.program_wrote, 0.0, StallTimeout(self._first_write)
-        until = time.time() + CALM_SECONDS
-        while last < until:
-            wrote = pulse.program_wrote
-            pace, last = max(pace, wrote - last), wrote
-            if not self._runs() or patience.expired(last):
+    def _measure_write_interval(self, probe: DrillProbe) -> float | None:
+        """Watch the program and return the longest interval between two writes, or None if it stops writing."""
+        previous_write, write_interval, timeout = (
+            probe.last_program_write,
+            0.0,
+            StallTimeout(self._first_write_timeout),
+        )
+        deadline = time.time() + STEADY_SECONDS
+        while previous_write < deadline:
+            latest_write = probe.last_program_write
+            write_interval, previous_write = max(write_interval, latest_write - previous_write), latest_write
+            if not self._check_or_restart_program() or timeout.expired(previous_write):
                 return None
-            time.sleep(LOOK_SECONDS)
-        return pace
+            time.sleep(POLL_SECONDS)
+        return write_interval
 
-    def _runs(self) -> bool:
-        """Whether the program runs, or has just been started again."""
-        if self._program.exit_code is not None and self._restarts:
+    def _check_or_restart_program(self) -> bool:
+        """Return whether the program is running, after restarting it if it has exited and restarts are enabled."""
+        if self._program.exit_code is not None and self._restart_on_exit:
             self._program.stop()
             self._program.start()
             return True
         return self._program.exit_code is None
 
-    def _back(self, pulse: DrillPulse, pace: float) -> float | None:
-        """Wait until the program has written for a while after the incident: since when; None if it doesn't in time."""
-        allowed, pause = self._limits.gap + CALM_SECONDS + pace, max(PAUSE_SECONDS, 2 * pace)
+    def _wait_for_program_recovery(self, probe: DrillProbe, write_interval: float) -> float | None:
+        """Wait until the program writes steadily again. Return the time at which that began, or None on timeout."""
+        allowed_seconds, max_pause = (
+            self._limits.gap + STEADY_SECONDS + write_interval,
+            max(TOLERATED_PAUSE_SECONDS, 2 * write_interval),
+        )
         steady_since = time.time()
-        database, program = StallTimeout(READY_SECONDS), StallTimeout(allowed)
-        while not (database.expired() or program.expired()):
+        database_timeout, program_timeout = StallTimeout(READY_TIMEOUT_SECONDS), StallTimeout(allowed_seconds)
+        while not (database_timeout.expired() or program_timeout.expired()):
             now = time.time()
-            if pulse.beats:
-                database = StallTimeout(READY_SECONDS)
+            if probe.is_up:
+                database_timeout = StallTimeout(READY_TIMEOUT_SECONDS)
             else:
-                steady_since, program = now, StallTimeout(allowed)
-            if now - pulse.program_wrote > pause:
+                steady_since, program_timeout = now, StallTimeout(allowed_seconds)
+            if now - probe.last_program_write > max_pause:
                 steady_since = now
-            if now - steady_since > CALM_SECONDS and pulse.program_wrote > steady_since:
+            if now - steady_since > STEADY_SECONDS and probe.last_program_write > steady_since:
                 return steady_since
-            if not self._runs():
+            if not self._check_or_restart_program():
                 break
-            time.sleep(LOOK_SECONDS)
+            time.sleep(POLL_SECONDS)
         return None
 
-    def _silent(self, calm: float, begin: float, back: float) -> list[str]:
-        """The tables that the program wrote from `calm` until `begin`, and doesn't in time now that it's `back`."""
-        silent = self._recorder.steady_tables(calm, begin)
+    def _find_unwritten_tables(self, baseline_start: float, begin: float, recovered_at: float) -> list[str]:
+        """Return the tables that were written steadily before `begin`, but not since the recovery."""
+        unwritten = self._recorder.steadily_written_tables(baseline_start, begin)
 
         def all_written() -> bool:
-            silent.difference_update(self._recorder.tables_at_work(back, calm))
-            return not silent or self._program.exit_code is not None
+            unwritten.difference_update(self._recorder.active_tables(recovered_at, baseline_start))
+            return not unwritten or self._program.exit_code is not None
 
-        wait_until(all_written, self._limits.gap, PAUSE_SECONDS)
-        return sorted(silent) if self._program.exit_code is None else []
+        wait_until(all_written, self._limits.gap, TOLERATED_PAUSE_SECONDS)
+        return sorted(unwritten) if self._program.exit_code is None else []
 
-    def _waiting(self) -> int:
-        """How many of the program's connections stay open for too long with a request that no server reads."""
-        waiting = self._program.connections(self._cluster.port)
+    def _count_hung_connections(self) -> int:
+        """Return the number of the program's connections that wait too long on a request that no server reads."""
+        waiting = self._program.client_addresses(self._cluster.port)
 
-        def all_given_up() -> bool:
-            waiting.intersection_update(sockets.unread(waiting))
+        def all_closed() -> bool:
+            waiting.intersection_update(sockets.clients_with_unread_requests(waiting))
             return not waiting
 
-        wait_until(all_given_up, self._limits.gap, LOOK_SECONDS)
+        wait_until(all_closed, self._limits.gap, POLL_SECONDS)
         return len(waiting)
 
-    def _read_in_peace(self, tables: list[str], pulse: DrillPulse) -> list[str]:
-        """Those of the tables that the program still reads at the same age if nothing happens to it.
+    def _tables_read_without_faults(self, tables: list[str], probe: DrillProbe) -> list[str]:
+        """Restart the program without faults and return the `tables` that it still reads at the same age.
 
-        It may only have filled a cache, and been done as the incident began.
+        It may only have been filling a cache, and have finished just as the incident began.
         """
-        assert self._reads is not None
-        age = min(time.time() - self._started, PEACE_SECONDS)
+        assert self._read_monitor is not None
+        age = min(time.time() - self._started_at, MAX_CONTROL_RUN_SECONDS)
         self._program.stop()
-        self._start(pulse)
+        self._start_program(probe)
         self._progress("watching whether the program stops reading by itself")
-        time.sleep(max(0.0, self._started + age - time.time()))
-        self._works = True
-        return sorted(set(tables) - set(self._reads.given_up(set(tables), self._limits.gap)))
+        time.sleep(max(0.0, self._started_at + age - time.time()))
+        self._is_program_healthy = True
+        return sorted(set(tables) - set(self._read_monitor.find_unread_tables(set(tables), self._limits.gap)))
 
-    def _look_for_workers(self, outcome: Outcome, usual: float, pulse: DrillPulse) -> None:
-        """Tell workers that have ended from a pool that needs fewer connections, and judge the outcome again.
+    def _detect_lost_workers(self, outcome: Outcome, baseline_rate: float, probe: DrillProbe) -> None:
+        """Distinguish workers that have exited from a pool that has shrunk, and update the outcome's mistakes.
 
-        They have ended if the program stores less than its `usual` transactions a second, and a new start brings back
-        both the connections and the work.
+        Workers have exited if the program commits fewer than `baseline_rate` transactions per second, and a restart
+        brings back both the connections and the throughput.
         """
         self._progress("watching whether all its workers come back")
-        patience = StallTimeout(self._limits.gap)
-        refusals = self._recorder.refusals()
+        timeout = StallTimeout(self._limits.gap)
+        count_refusals = self._recorder.start_refusal_counter()
         while True:
-            outcome.sessions_after, rate = self._work()
-            if not outcome.fewer_sessions or patience.expired():
+            outcome.sessions_after, rate = self._measure_throughput()
+            if not outcome.has_fewer_sessions or timeout.expired():
                 break
-        outcome.refusals_go_on = outcome.fewer_sessions and refusals()[0] > 0
-        if not outcome.fewer_sessions or not 0 < rate <= LESS_WORK * usual:
+        outcome.refusals_go_on = outcome.has_fewer_sessions and count_refusals()[0] > 0
+        if not outcome.has_fewer_sessions or not 0 < rate <= DEGRADED_THROUGHPUT_RATIO * baseline_rate:
             return
-        self._works = False
+        self._is_program_healthy = False
         try:
-            self._at_work(pulse)
-        except DrillError:  # there's nothing to compare it with
+            self._ensure_steady_writes(probe)
+        except DrillError:  # there is no baseline to compare with
             return
-        sessions, new_rate = self._work()
-        if sessions > outcome.sessions_after and rate <= LESS_WORK * new_rate:
+        sessions, new_rate = self._measure_throughput()
+        if sessions > outcome.sessions_after and rate <= DEGRADED_THROUGHPUT_RATIO * new_rate:
             outcome.work_left = rate / new_rate
-            judge(outcome, self._limits)
+            record_mistakes(outcome, self._limits)
 
-    def _work(self) -> tuple[int, float]:
-        """Watch the program: how many of its sessions write, and how many transactions a second."""
+    def _measure_throughput(self) -> tuple[int, float]:
+        """Watch the program and return its number of writing sessions and its transactions per second."""
         begin = time.time()
-        time.sleep(WATCH_SECONDS)
-        stored = self._recorder.sessions(begin, begin + WATCH_SECONDS)
-        return len(stored), sum(stored) / WATCH_SECONDS
+        time.sleep(THROUGHPUT_SAMPLE_SECONDS)
+        per_session = self._recorder.transactions_per_session(begin, begin + THROUGHPUT_SAMPLE_SECONDS)
+        return len(per_session), sum(per_session) / THROUGHPUT_SAMPLE_SECONDS

@@ -1,6 +1,6 @@
-"""What Linux knows about the connections to a cluster: when TCP will check them, and where a request lies unread.
+"""Reads keepalive timers and unread bytes of TCP connections from Linux's /proc/net/tcp.
 
-Other systems have no such table, so nothing is found there.
+Other systems have no such table, so the results are empty there.
 """
 
 from __future__ import annotations
@@ -11,45 +11,51 @@ from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-KEEPALIVE = "02"
-ESTABLISHED = "01"
+KEEPALIVE_TIMER = "02"
+TCP_ESTABLISHED = "01"
 
 
-class End(NamedTuple):
-    """One end of an open connection. The other end's address is written as in the table: `0100007F:1538`."""
+class TcpSocket(NamedTuple):
+    """One end of an established connection. `remote` is in the format of /proc/net/tcp: `0100007F:1538`."""
 
     remote: str
-    unread: int
-    """Bytes that have arrived."""
-    keepalive: float | None
-    """Seconds until the next one."""
+    unread_bytes: int
+    """The size of the receive queue."""
+    keepalive_seconds: float | None
+    """The time until the next keepalive probe, or None if none is scheduled."""
 
 
-def keepalives(address: str, port: int) -> list[float]:
-    """The seconds until the next keepalive, for each connection of this machine to `address` that has one."""
-    server = _written(address, port)
-    return [end.keepalive for end in _ends() if end.remote == server and end.keepalive is not None]
+def seconds_until_keepalives(address: str, port: int) -> list[float]:
+    """Return the time until the next keepalive probe for each connection to this address that has one scheduled."""
+    server = _format_proc_address(address, port)
+    return [
+        sock.keepalive_seconds
+        for sock in _established_sockets()
+        if sock.remote == server and sock.keepalive_seconds is not None
+    ]
 
 
-def unread(clients: Collection[tuple[str, int]]) -> set[tuple[str, int]]:
-    """Those of the clients, each an address and a port, who have sent something that their server hasn't read."""
-    senders = {end.remote for end in _ends() if end.unread}
-    return {client for client in clients if _written(*client) in senders}
+def clients_with_unread_requests(clients: Collection[tuple[str, int]]) -> set[tuple[str, int]]:
+    """Return the clients, as (address, port), that have sent data that their server hasn't read."""
+    senders = {sock.remote for sock in _established_sockets() if sock.unread_bytes}
+    return {client for client in clients if _format_proc_address(*client) in senders}
 
 
-def _written(address: str, port: int) -> str:
+def _format_proc_address(address: str, port: int) -> str:
     return f"{int.from_bytes(socket.inet_aton(address), 'little'):08X}:{port:04X}"
 
 
-def _ends() -> Iterator[End]:
-    for table in ("tcp", "tcp6"):  # Java reaches IPv4 addresses by sockets of IPv6
+def _established_sockets() -> Iterator[TcpSocket]:
+    for table in ("tcp", "tcp6"):  # Java connects to IPv4 addresses through IPv6 sockets
         try:
             lines = Path("/proc/net", table).read_text(encoding="ascii").splitlines()[1:]
         except OSError:
             continue
         for line in lines:
             _, _, remote, state, queues, timer, *_ = line.split()
-            kind, _, left = timer.partition(":")
-            if state == ESTABLISHED:
-                keepalive = int(left, 16) / os.sysconf("SC_CLK_TCK") if kind == KEEPALIVE else None
-                yield End(remote[-13:], int(queues.partition(":")[2], 16), keepalive)
+            timer_kind, _, ticks = timer.partition(":")
+            if state == TCP_ESTABLISHED:
+                keepalive = (
+                    int(ticks, 16) / os.sysconf("SC_CLK_TCK") if timer_kind == KEEPALIVE_TIMER else None
+                )
+                yield TcpSocket(remote[-13:], int(queues.partition(":")[2], 16), keepalive)

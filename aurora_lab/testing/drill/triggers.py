@@ -1,4 +1,4 @@
-"""The drill's recorder for Aurora PostgreSQL: triggers note each row in the transaction that stores it."""
+"""The drill's recorder for Aurora PostgreSQL. Triggers record each row in the transaction that writes it."""
 
 from __future__ import annotations
 
@@ -17,30 +17,30 @@ from psycopg.errors import InsufficientPrivilege
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.runtime.timeouts import StallTimeout, wait_or_raise, wait_until
 from aurora_lab.testing.cluster import Login, ProgramCluster
-from aurora_lab.testing.drill.evidence import (
-    ANSWER_SECONDS,
-    MOST_NOTES,
-    MOST_ROWS,
-    WATCHER,
+from aurora_lab.testing.drill.recorder import (
+    MAX_COMPARED_ROWS,
+    MAX_RECORDS,
+    RECORDER_USER,
+    TRANSACTION_WAIT_SECONDS,
     Recorder,
-    Refusals,
-    Row,
+    RefusalCounter,
+    RowChange,
 )
-from aurora_lab.testing.own_region import info_of
-from aurora_lab.testing.pulse import PostgreSqlPulse
+from aurora_lab.testing.temporary_region import require_region_info
+from aurora_lab.testing.write_probe import PostgreSqlProbe
 
-HIDDEN = "pg_catalog"
-"""The schema where a superuser can put them, and nobody looks."""
-PREFIX = "lab_drill_"
-ALLOWED = "SET LOCAL allow_system_table_mods = on;"
-REMOVAL = f"""
+HIDDEN_SCHEMA = "pg_catalog"
+"""A superuser installs the recorder's objects here, where programs don't notice them."""
+NAME_PREFIX = "lab_drill_"
+ALLOW_CATALOG_CHANGES_SQL = "SET LOCAL allow_system_table_mods = on;"
+UNINSTALL_SQL = f"""
 DO $$
 DECLARE known record;
 BEGIN
     FOR known IN
         SELECT evtname, EXISTS (
             SELECT FROM pg_depend WHERE classid = 'pg_event_trigger'::regclass AND objid = trigger.oid AND deptype = 'e'
-        ) AS hidden FROM pg_event_trigger AS trigger WHERE starts_with(evtname, '{WATCHER}')
+        ) AS hidden FROM pg_event_trigger AS trigger WHERE starts_with(evtname, '{RECORDER_USER}')
     LOOP
         IF known.hidden THEN
             EXECUTE format('ALTER EXTENSION plpgsql DROP EVENT TRIGGER %I', known.evtname);
@@ -49,308 +49,348 @@ BEGIN
     END LOOP;
     FOR known IN
         SELECT 'FUNCTION ' || oid::regprocedure AS name FROM pg_proc
-        WHERE pronamespace = '{HIDDEN}'::regnamespace AND starts_with(proname, '{PREFIX}')
+        WHERE pronamespace = '{HIDDEN_SCHEMA}'::regnamespace AND starts_with(proname, '{NAME_PREFIX}')
         UNION ALL SELECT 'TABLE ' || oid::regclass FROM pg_class
-        WHERE relnamespace = '{HIDDEN}'::regnamespace AND starts_with(relname, '{PREFIX}') AND relkind = 'r'
+        WHERE relnamespace = '{HIDDEN_SCHEMA}'::regnamespace AND starts_with(relname, '{NAME_PREFIX}') AND relkind = 'r'
     LOOP
         EXECUTE format('DROP %s CASCADE', known.name);
     END LOOP;
 END $$;
-DROP SCHEMA IF EXISTS {WATCHER} CASCADE;
-DROP ROLE IF EXISTS {WATCHER}"""
-NODES = ("a1", "b1", "c1")
-"""A storage node in each AZ: without them no commit has its quorum."""
-LOOK_SECONDS = 0.5
-"""How long the database looks for a session that it can end, before it lets the others write on."""
-OFFICE = "rdsadmin"
-"""The database that no program can look into. The view of pg_stat_statements there shows all the others."""
+DROP SCHEMA IF EXISTS {RECORDER_USER} CASCADE;
+DROP ROLE IF EXISTS {RECORDER_USER}"""
+NODES_TO_PAUSE = ("a1", "b1", "c1")
+"""One storage node in each AZ. Without these three, no commit reaches its quorum."""
+SESSION_SEARCH_SECONDS = 0.5
+"""The time for which the database searches for a session to terminate before it lets the others continue."""
+ADMIN_DATABASE = "rdsadmin"
+"""Programs can't connect to this database, and its pg_stat_statements view covers all databases."""
 
-LONGEST_GAP = """
+LONGEST_GAP_SQL = """
 SELECT extract(epoch FROM max(gap))::float FROM (
     SELECT at - lag(at) OVER (ORDER BY at) AS gap FROM (
         SELECT to_timestamp(%s) AS at UNION ALL SELECT to_timestamp(%s)
         UNION ALL SELECT at FROM aurora_lab_drill.writes WHERE at BETWEEN to_timestamp(%s) AND to_timestamp(%s)
     ) AS moments
 ) AS gaps"""
-STEADY = """
+STEADY_TABLES_SQL = """
 SELECT place FROM (
     SELECT place, count(DISTINCT transaction) AS times, min(at) AS first, max(at) AS last FROM aurora_lab_drill.writes
     WHERE at BETWEEN to_timestamp(%s) AND to_timestamp(%s) GROUP BY place
 ) AS tables, to_timestamp(%s) AS now
 WHERE times >= 4 AND now - last <= greatest(3 * (last - first) / times, '0.3 s') ORDER BY place"""
-"""Tables that the program was still writing to, again and again, when the incident began."""
-AT_WORK = """
+"""Selects the tables that the program was still writing to regularly when the incident began."""
+ACTIVE_TABLES_SQL = """
 SELECT DISTINCT place FROM aurora_lab_drill.writes WHERE at > to_timestamp(%s)
 UNION SELECT place FROM aurora_lab_drill.writes JOIN pg_stat_activity ON pid = session AND backend_start < at
 WHERE at > to_timestamp(%s)"""
-"""Tables that were written since one moment, or since another by a session that is still there: it may just be done."""
-COUNTS = """
+"""Selects the tables written after the first timestamp, or after the second by a session that is still open.
+
+Such a session may simply have finished its work.
+"""
+BUCKET_COUNTS_SQL = """
 SELECT floor((extract(epoch FROM at) - %s) / %s)::int, count(DISTINCT transaction) FROM aurora_lab_drill.writes
 WHERE at BETWEEN to_timestamp(%s) AND to_timestamp(%s) GROUP BY 1"""
-SESSIONS = """
+SESSION_COUNTS_SQL = """
 SELECT count(DISTINCT transaction) FROM aurora_lab_drill.writes
 WHERE at BETWEEN to_timestamp(%s) AND to_timestamp(%s) GROUP BY session"""
-WRITTEN = f"""
+ROWS_AFTER_SQL = f"""
 SELECT transaction::text, place, operation, before, after FROM aurora_lab_drill.writes
-WHERE at > to_timestamp(%s) AND operation <> 'DELETE' ORDER BY at LIMIT {MOST_ROWS}"""
-EARLIER = f"""
+WHERE at > to_timestamp(%s) AND operation <> 'DELETE' ORDER BY at LIMIT {MAX_COMPARED_ROWS}"""
+ROWS_BEFORE_SQL = f"""
 SELECT transaction::text, place, operation, before, after FROM aurora_lab_drill.writes
-WHERE at <= to_timestamp(%s) AND operation <> 'DELETE' ORDER BY at DESC LIMIT {MOST_ROWS}"""
-FORGOTTEN = f"""
+WHERE at <= to_timestamp(%s) AND operation <> 'DELETE' ORDER BY at DESC LIMIT {MAX_COMPARED_ROWS}"""
+PRUNE_SQL = f"""
 WITH forgotten AS (
-    DELETE FROM aurora_lab_drill.notes WHERE (SELECT count(*) FROM aurora_lab_drill.notes) > {MOST_NOTES} RETURNING 1
+    DELETE FROM aurora_lab_drill.notes WHERE (SELECT count(*) FROM aurora_lab_drill.notes) > {MAX_RECORDS} RETURNING 1
 )
 SELECT FROM forgotten LIMIT 1"""
-UNTOLD = """
+UNACKNOWLEDGED_COMMITS_SQL = """
 SELECT backend_xid::text FROM pg_stat_activity
 WHERE wait_event = 'SyncRep' AND usename <> 'aurora_lab_drill' AND backend_xid IS NOT NULL"""
-VOLATILE = """
+VOLATILE_COLUMNS_SQL = """
 SELECT relname::text, attname::text FROM pg_attribute JOIN pg_class ON pg_class.oid = attrelid
 WHERE relkind IN ('r', 'p') AND attnum > 0 AND NOT attisdropped AND relname = ANY(%s) AND (
     attidentity <> '' OR atttypid IN ('timestamptz'::regtype, 'timestamp'::regtype, 'time'::regtype)
     OR EXISTS (SELECT FROM pg_attrdef WHERE adrelid = attrelid AND adnum = attnum AND adbin::text !~ '^.CONST ')
     OR EXISTS (SELECT FROM pg_index WHERE indrelid = attrelid AND indisunique AND attnum = ANY(indkey)))"""
-"""Columns that differ each time that the same thing is stored: keys, computed defaults, and times."""
-UNIQUE = """
+"""Selects the columns that differ between retries of a write: keys, computed defaults and times."""
+UNIQUE_INDEXES_SQL = """
 SELECT relname::text, array_agg(attname::text) FROM pg_index JOIN pg_class ON pg_class.oid = indrelid
 JOIN pg_attribute ON attrelid = indrelid AND attnum = ANY(indkey)
 WHERE relname = ANY(%s) AND indisunique AND indpred IS NULL AND indexprs IS NULL GROUP BY relname, indexrelid"""
-COLUMNS = """
+KEY_COLUMNS_SQL = """
 SELECT DISTINCT attname::text FROM aurora_lab_drill.names JOIN pg_index ON indrelid = relation AND indisunique
 JOIN pg_attribute ON attrelid = relation AND attnum = ANY (indkey) WHERE lower(name) = lower(%s) ORDER BY 1"""
-# A column of type json may hold characters that PostgreSQL can't unescape: half of a pair, or the one with number 0.
-NOTED = r"""
+# A json column may hold escapes that PostgreSQL can't convert to text: a lone surrogate, or NUL.
+RECORDED_KEYS_SQL = r"""
 SELECT DISTINCT said FROM (
     SELECT regexp_replace(row::text, '\\u(0000|d[89a-f]..)', '\\ufffd', 'gi')::json ->> %s AS said
     FROM aurora_lab_drill.notes, LATERAL (VALUES (before), (after)) AS rows (row)
     WHERE row IS NOT NULL
       AND relation IN (SELECT relation FROM aurora_lab_drill.names WHERE lower(name) = lower(%s))
 ) AS noted JOIN unnest(%s::text[]) AS key ON said = key"""
-PRESENT = "SELECT * FROM aurora_lab_drill.present(%s, %s, %s::text[])"
-TABLES = """
+PRESENT_KEYS_SQL = "SELECT * FROM aurora_lab_drill.present(%s, %s, %s::text[])"
+TABLE_NAMES_SQL = """
 SELECT relname::text FROM pg_class WHERE relkind IN ('r', 'p', 'v', 'm')
 AND relnamespace NOT IN ('pg_catalog'::regnamespace, 'information_schema'::regnamespace)"""
-UNLOGGED = "SELECT relfilenode::bigint FROM pg_class WHERE relkind = 'S' AND relpersistence = 'u'"
-REPLAYED = "SELECT coalesce(pg_last_wal_replay_lsn() >= %s::pg_lsn, true)"
-STATEMENTS = (
+UNLOGGED_SEQUENCES_SQL = (
+    "SELECT relfilenode::bigint FROM pg_class WHERE relkind = 'S' AND relpersistence = 'u'"
+)
+HAS_REPLAYED_SQL = "SELECT coalesce(pg_last_wal_replay_lsn() >= %s::pg_lsn, true)"
+STATEMENT_COUNTS_SQL = (
     "SELECT query, calls FROM pg_stat_statements WHERE userid = (SELECT oid FROM pg_roles WHERE rolname = %s)"
 )
-"""Only those count that ended without an error."""
+"""pg_stat_statements counts only the calls that succeeded."""
 
 
-class Observed(Protocol):
-    """A cluster in which the drill may look, and change, what it likes."""
+class RecordableCluster(Protocol):
+    """A cluster in which the recorder can run administrative SQL."""
 
     login: Login
 
     @property
-    def superuser(self) -> bool:
-        """Whether `administrate` may do everything."""
+    def has_superuser(self) -> bool:
+        """Whether `execute_as_admin` runs with superuser privileges."""
 
-    def roles(self) -> tuple[str, list[str]]:
-        """See ProgramCluster.roles."""
+    def writer_and_readers(self) -> tuple[str, list[str]]:
+        """Return the identifiers of the writer and of the readers."""
 
-    def administrate(self, instance: str, sql: str, *values: Any) -> list[list[Any]]:
-        """See ProgramCluster.administrate."""
+    def execute_as_admin(self, instance: str, sql: str, *values: Any) -> list[list[Any]]:
+        """Run a statement on one instance and return its rows."""
 
 
-def install(cluster: Observed) -> str:
-    """Prepare the program's database, so that each write is noted. Returns the password of the drill's own role."""
+def install_recorder(cluster: RecordableCluster) -> str:
+    """Install the recording triggers in the program's database. Return the password of the recorder's role."""
     password, folder = secrets.token_hex(12), files(__package__)
 
-    def run(*parts: str) -> None:
-        text = "\n".join(folder.joinpath(part).read_text(encoding="utf-8") for part in parts)
-        text = text.replace("{schema}", HIDDEN if cluster.superuser else WATCHER)
+    def run_scripts(*file_names: str) -> None:
+        text = "\n".join(folder.joinpath(file_name).read_text(encoding="utf-8") for file_name in file_names)
+        text = text.replace("{schema}", HIDDEN_SCHEMA if cluster.has_superuser else RECORDER_USER)
         text = text.replace("{password}", password)
-        cluster.administrate(cluster.roles()[0], (ALLOWED if cluster.superuser else "") + text)
+        cluster.execute_as_admin(
+            cluster.writer_and_readers()[0],
+            (ALLOW_CATALOG_CHANGES_SQL if cluster.has_superuser else "") + text,
+        )
 
-    remove(cluster)  # what a drill left that was killed
+    uninstall_recorder(cluster)  # clean up after a drill that was killed
     try:
-        run("recorder.sql", "new_tables.sql", *(["hidden.sql"] if cluster.superuser else []))
+        run_scripts("recorder.sql", "new_tables.sql", *(["hidden.sql"] if cluster.has_superuser else []))
     except InsufficientPrivilege as error:
         if "event trigger" not in str(error):
             raise
-        run("recorder.sql", "new_tables_polled.sql")
+        run_scripts("recorder.sql", "new_tables_polled.sql")
     return password
 
 
-def ask(cluster: Observed, writer: str, sql: str, *values: Any) -> list[list[Any]]:
-    """`administrate` for a statement about `aurora_lab_drill.writes`, or others of the drill's own things."""
-    schema = HIDDEN if cluster.superuser else WATCHER
-    return cluster.administrate(writer, sql.replace(f"{WATCHER}.", f"{schema}.{PREFIX}"), *values)
+def query_recorder(cluster: RecordableCluster, writer: str, sql: str, *values: Any) -> list[list[Any]]:
+    """Run a statement that refers to `aurora_lab_drill.NAME`, mapping those names to the installed objects."""
+    schema = HIDDEN_SCHEMA if cluster.has_superuser else RECORDER_USER
+    return cluster.execute_as_admin(
+        writer, sql.replace(f"{RECORDER_USER}.", f"{schema}.{NAME_PREFIX}"), *values
+    )
 
 
-def remove(cluster: Observed, notes: str = "") -> None:
-    """Undo `install`. A table `notes` keeps what the program wrote."""
-    if notes:
-        ask(cluster, cluster.roles()[0], f"CREATE TABLE {notes} AS TABLE {WATCHER}.writes")
-    cluster.administrate(cluster.roles()[0], REMOVAL)
+def uninstall_recorder(cluster: RecordableCluster, history_table: str = "") -> None:
+    """Remove the recorder's objects. Keep the recorded writes in a table named `history_table`, if given."""
+    if history_table:
+        query_recorder(
+            cluster,
+            cluster.writer_and_readers()[0],
+            f"CREATE TABLE {history_table} AS TABLE {RECORDER_USER}.writes",
+        )
+    cluster.execute_as_admin(cluster.writer_and_readers()[0], UNINSTALL_SQL)
 
 
-class Triggers(Recorder):
-    """What is only known of a local cluster needs a `ProgramCluster`: refusals, reads, and commits on their way."""
+class TriggerRecorder(Recorder):
+    """Records writes with triggers.
 
-    def __init__(self, cluster: Observed, way: str = "") -> None:
-        """`way` leads libpq to the writer endpoint, if the cluster isn't a local one."""
-        self._cluster, self._way = cluster, way
-        self._counts_statements = False
-        self._on_disk: set[int] = set()
+    Counting refusals and statements, and withholding commit acknowledgments, need a local `ProgramCluster`.
+    """
+
+    def __init__(self, cluster: RecordableCluster, conninfo: str = "") -> None:
+        """`conninfo` is the connection string of the writer endpoint. A local cluster doesn't need it."""
+        self._cluster, self._conninfo = cluster, conninfo
+        self._has_pg_stat_statements = False
+        self._checkpointed_sequences: set[int] = set()
 
     @property
-    def _local(self) -> ProgramCluster:
+    def _local_cluster(self) -> ProgramCluster:
         assert isinstance(self._cluster, ProgramCluster)
         return self._cluster
 
-    def _ask(self, sql: str, *values: Any) -> list[list[Any]]:
-        return ask(self._cluster, self._cluster.roles()[0], sql, *values)
+    def _query_writer(self, sql: str, *values: Any) -> list[list[Any]]:
+        return query_recorder(self._cluster, self._cluster.writer_and_readers()[0], sql, *values)
 
     def start(self) -> None:
-        where: dict[str, Any] = (
+        local_options: dict[str, Any] = (
             {}
-            if self._way
+            if self._conninfo
             else {
-                "host": self._local.endpoint,
-                "hostaddr": info_of(self._local.home).address,
-                "port": self._local.port,
+                "host": self._local_cluster.endpoint,
+                "hostaddr": require_region_info(self._local_cluster.home).address,
+                "port": self._local_cluster.port,
                 "dbname": self._cluster.login.database,
                 "sslmode": "require",
             }
         )
-        self._way = make_conninfo(self._way, **where, user=WATCHER, password=install(self._cluster))
-
-    def stop(self, notes: str = "") -> None:
-        remove(self._cluster, notes)
-        if self._counts_statements:
-            self._in_office(self._cluster.roles()[0], "DROP EXTENSION IF EXISTS pg_stat_statements")
-            self._counts_statements = False
-
-    def settle(self) -> None:
-        """Have the readers write new unlogged sequences to disk.
-
-        In PostgreSQL 17.10, a standby that is promoted before that has zeros in their place: "bad magic number in
-        sequence". Aurora's readers are no standbys.
-        """
-        cluster = self._cluster
-        new = {file for (file,) in self._ask(UNLOGGED)} - self._on_disk if cluster.superuser else set()
-        if new:
-            self._ask("CHECKPOINT")
-            ((position,),) = self._ask("SELECT pg_current_wal_flush_lsn()::text")
-            for reader in cluster.roles()[1]:
-                wait_or_raise(partial(self._has_replayed, reader, position), f"{reader} has caught up")
-                cluster.administrate(reader, "CHECKPOINT")
-            self._on_disk |= new
-
-    def _has_replayed(self, reader: str, position: str) -> bool:
-        return self._cluster.administrate(reader, REPLAYED, position) == [[True]]
-
-    def pulse(self) -> PostgreSqlPulse:
-        return PostgreSqlPulse(self._way)
-
-    def forget(self) -> bool:
-        return bool(self._ask(FORGOTTEN))
-
-    def longest_gap(self, begin: float, end: float) -> float:
-        ((found,),) = self._ask(LONGEST_GAP, begin, end, begin, end)
-        return float(found)
-
-    def counts(self, begin: float, end: float, width: float) -> dict[int, int]:
-        return dict(map(tuple, self._ask(COUNTS, begin, width, begin, end)))
-
-    def steady_tables(self, begin: float, end: float) -> set[str]:
-        return {str(place) for (place,) in self._ask(STEADY, begin, end, end)}
-
-    def tables_at_work(self, since: float, calm: float) -> set[str]:
-        return {str(place) for (place,) in self._ask(AT_WORK, since, calm)}
-
-    def sessions(self, begin: float, end: float) -> list[int]:
-        return [int(count) for (count,) in self._ask(SESSIONS, begin, end)]
-
-    def rows(self, moment: float, *, earlier: bool = False) -> Sequence[Row]:
-        return [Row(*row) for row in self._ask(EARLIER if earlier else WRITTEN, moment)]
-
-    def volatile(self, tables: list[str]) -> set[tuple[str, str]]:
-        return {(table, column) for table, column in self._ask(VOLATILE, tables)}
-
-    def unique(self, tables: list[str]) -> list[tuple[str, list[str]]]:
-        return [(table, columns) for table, columns in self._ask(UNIQUE, tables)]
-
-    def key_columns(self, table: str) -> list[str]:
-        return [name for (name,) in self._ask(COLUMNS, table)]
-
-    def stored(self, table: str, column: str, keys: list[str]) -> set[str]:
-        found = {said for (said,) in self._ask(NOTED, column, table, keys)}
-        if rest := [key for key in keys if key not in found]:
-            found |= {said for (said,) in self._ask(PRESENT, table, column, rest)}
-        return found
-
-    def refusals(self) -> Refusals:
-        return _Logs(self._local).count
-
-    def tables(self) -> set[str]:
-        return {name for (name,) in self._ask(TABLES)}
-
-    def _in_office(self, instance: str, sql: str, *values: Any) -> list[list[Any]]:
-        asked = {"instance": instance, "database": OFFICE, "sql": sql, "parameters": list(values) or None}
-        return list(client.call_lab_api(self._local.home, "sql", asked)["rows"])
-
-    def statements(self, instance: str) -> list[list[Any]]:
-        if not self._counts_statements:
-            self._in_office(self._cluster.roles()[0], "CREATE EXTENSION IF NOT EXISTS pg_stat_statements")
-            self._counts_statements = True
-        return self._in_office(instance, STATEMENTS, self._cluster.login.user)
-
-    @contextmanager
-    def commits_on_their_way(self, untold: set[str]) -> Iterator[None]:
-        """Three storage nodes get the commits, which is one too few for an answer."""
-        cluster, writer = self._local, self._cluster.roles()[0]
-        try:
-            for node in NODES:
-                cluster.fault("storage-node", node, "pause")
-            patience = StallTimeout(ANSWER_SECONDS)
-            while not untold and not patience.expired():
-                untold.update(str(row[0]) for row in cluster.administrate(writer, UNTOLD))
-            yield
-        finally:
-            for node in NODES:
-                cluster.fault("storage-node", node, "undo")
-
-    def cut(self) -> bool:
-        def ends(function: str) -> bool:
-            statement = f"SELECT aurora_lab_drill.{function}(%s, %s)"
-            return self._ask(statement, self._cluster.login.user, LOOK_SECONDS) == [[True]]
-
-        return wait_until(lambda: ends("cut"), ANSWER_SECONDS) or wait_until(
-            lambda: ends("cut_writing"), ANSWER_SECONDS
+        self._conninfo = make_conninfo(
+            self._conninfo, **local_options, user=RECORDER_USER, password=install_recorder(self._cluster)
         )
 
-    def end_sessions(self) -> None:
-        end = "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE usename = %s"
-        self._ask(end, self._cluster.login.user)
+    def stop(self, history_table: str = "") -> None:
+        uninstall_recorder(self._cluster, history_table)
+        if self._has_pg_stat_statements:
+            self._query_admin_database(
+                self._cluster.writer_and_readers()[0], "DROP EXTENSION IF EXISTS pg_stat_statements"
+            )
+            self._has_pg_stat_statements = False
+
+    def prepare_for_fault(self) -> None:
+        """Make the readers write new unlogged sequences to disk.
+
+        In PostgreSQL 17.10, a standby that is promoted before that has zeros in their place and reports "bad magic
+        number in sequence". Aurora's readers aren't standbys, so they don't have this bug.
+        """
+        cluster = self._cluster
+        new_sequences = (
+            {relfilenode for (relfilenode,) in self._query_writer(UNLOGGED_SEQUENCES_SQL)}
+            - self._checkpointed_sequences
+            if cluster.has_superuser
+            else set()
+        )
+        if new_sequences:
+            self._query_writer("CHECKPOINT")
+            ((lsn,),) = self._query_writer("SELECT pg_current_wal_flush_lsn()::text")
+            for reader in cluster.writer_and_readers()[1]:
+                wait_or_raise(partial(self._has_replayed, reader, lsn), f"{reader} has caught up")
+                cluster.execute_as_admin(reader, "CHECKPOINT")
+            self._checkpointed_sequences |= new_sequences
+
+    def _has_replayed(self, reader: str, lsn: str) -> bool:
+        return self._cluster.execute_as_admin(reader, HAS_REPLAYED_SQL, lsn) == [[True]]
+
+    def start_probe(self) -> PostgreSqlProbe:
+        return PostgreSqlProbe(self._conninfo)
+
+    def prune_records(self) -> bool:
+        return bool(self._query_writer(PRUNE_SQL))
+
+    def longest_write_gap(self, begin: float, end: float) -> float:
+        ((seconds,),) = self._query_writer(LONGEST_GAP_SQL, begin, end, begin, end)
+        return float(seconds)
+
+    def transactions_per_bucket(self, begin: float, end: float, width: float) -> dict[int, int]:
+        return dict(map(tuple, self._query_writer(BUCKET_COUNTS_SQL, begin, width, begin, end)))
+
+    def steadily_written_tables(self, begin: float, end: float) -> set[str]:
+        return {str(table) for (table,) in self._query_writer(STEADY_TABLES_SQL, begin, end, end)}
+
+    def active_tables(self, since: float, baseline_start: float) -> set[str]:
+        return {str(table) for (table,) in self._query_writer(ACTIVE_TABLES_SQL, since, baseline_start)}
+
+    def transactions_per_session(self, begin: float, end: float) -> list[int]:
+        return [int(count) for (count,) in self._query_writer(SESSION_COUNTS_SQL, begin, end)]
+
+    def row_changes(self, timestamp: float, *, earlier: bool = False) -> Sequence[RowChange]:
+        return [
+            RowChange(*row)
+            for row in self._query_writer(ROWS_BEFORE_SQL if earlier else ROWS_AFTER_SQL, timestamp)
+        ]
+
+    def volatile_columns(self, tables: list[str]) -> set[tuple[str, str]]:
+        return {(table, column) for table, column in self._query_writer(VOLATILE_COLUMNS_SQL, tables)}
+
+    def unique_indexes(self, tables: list[str]) -> list[tuple[str, list[str]]]:
+        return [(table, columns) for table, columns in self._query_writer(UNIQUE_INDEXES_SQL, tables)]
+
+    def key_columns(self, table: str) -> list[str]:
+        return [name for (name,) in self._query_writer(KEY_COLUMNS_SQL, table)]
+
+    def find_stored_keys(self, table: str, column: str, keys: list[str]) -> set[str]:
+        stored_keys = {value for (value,) in self._query_writer(RECORDED_KEYS_SQL, column, table, keys)}
+        if missing := [key for key in keys if key not in stored_keys]:
+            stored_keys |= {
+                value for (value,) in self._query_writer(PRESENT_KEYS_SQL, table, column, missing)
+            }
+        return stored_keys
+
+    def start_refusal_counter(self) -> RefusalCounter:
+        return _ServerLogCounter(self._local_cluster).count_refusals
+
+    def table_names(self) -> set[str]:
+        return {name for (name,) in self._query_writer(TABLE_NAMES_SQL)}
+
+    def _query_admin_database(self, instance: str, sql: str, *values: Any) -> list[list[Any]]:
+        params = {
+            "instance": instance,
+            "database": ADMIN_DATABASE,
+            "sql": sql,
+            "parameters": list(values) or None,
+        }
+        return list(client.call_lab_api(self._local_cluster.home, "sql", params)["rows"])
+
+    def statement_counts(self, instance: str) -> list[list[Any]]:
+        if not self._has_pg_stat_statements:
+            self._query_admin_database(
+                self._cluster.writer_and_readers()[0], "CREATE EXTENSION IF NOT EXISTS pg_stat_statements"
+            )
+            self._has_pg_stat_statements = True
+        return self._query_admin_database(instance, STATEMENT_COUNTS_SQL, self._cluster.login.user)
+
+    @contextmanager
+    def withhold_commit_acks(self, unacknowledged: set[str]) -> Iterator[None]:
+        """Pause three storage nodes. Commits then reach only the other three, one short of the write quorum."""
+        cluster, writer = self._local_cluster, self._cluster.writer_and_readers()[0]
+        try:
+            for node in NODES_TO_PAUSE:
+                cluster.inject_fault("storage-node", node, "pause")
+            timeout = StallTimeout(TRANSACTION_WAIT_SECONDS)
+            while not unacknowledged and not timeout.expired():
+                unacknowledged.update(
+                    str(row[0]) for row in cluster.execute_as_admin(writer, UNACKNOWLEDGED_COMMITS_SQL)
+                )
+            yield
+        finally:
+            for node in NODES_TO_PAUSE:
+                cluster.inject_fault("storage-node", node, "undo")
+
+    def interrupt_transaction(self) -> bool:
+        def terminate_with(function: str) -> bool:
+            statement = f"SELECT aurora_lab_drill.{function}(%s, %s)"
+            return self._query_writer(statement, self._cluster.login.user, SESSION_SEARCH_SECONDS) == [[True]]
+
+        return wait_until(lambda: terminate_with("cut"), TRANSACTION_WAIT_SECONDS) or wait_until(
+            lambda: terminate_with("cut_writing"), TRANSACTION_WAIT_SECONDS
+        )
+
+    def terminate_sessions(self) -> None:
+        statement = "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE usename = %s"
+        self._query_writer(statement, self._cluster.login.user)
 
 
-class _Logs:
-    """Counts what the servers' logs say about the program, from one moment on."""
+class _ServerLogCounter:
+    """Counts the program's errors that the servers have logged since this object was created."""
 
-    READ_ONLY = re.compile(rb":ERROR:  cannot execute .* in a read-only transaction")
-    PASSWORD = re.compile(rb":FATAL:  (password|PAM|pam) authentication failed")
+    READ_ONLY_ERROR = re.compile(rb":ERROR:  cannot execute .* in a read-only transaction")
+    AUTHENTICATION_ERROR = re.compile(rb":FATAL:  (password|PAM|pam) authentication failed")
 
     def __init__(self, cluster: ProgramCluster) -> None:
         self._cluster = cluster
-        self._from = {log: log.stat().st_size for log in self._logs()}
+        self._start_offsets = {log: log.stat().st_size for log in self._log_files()}
 
-    def count(self) -> tuple[int, int]:
-        """Writes that a reader refused, and logins that were refused."""
-        user = f":{self._cluster.login.user}@{self._cluster.login.database}:".encode()
-        read_only = password = 0
-        for log in self._logs():
+    def count_refusals(self) -> tuple[int, int]:
+        """Return the number of writes that a reader refused, and the number of refused logins."""
+        log_prefix = f":{self._cluster.login.user}@{self._cluster.login.database}:".encode()
+        refused_writes = refused_logins = 0
+        for log in self._log_files():
             with log.open("rb") as file:
-                file.seek(self._from.get(log, 0))
+                file.seek(self._start_offsets.get(log, 0))
                 for line in file:
-                    if user in line:
-                        read_only += bool(self.READ_ONLY.search(line))
-                        password += bool(self.PASSWORD.search(line))
-        return read_only, password
+                    if log_prefix in line:
+                        refused_writes += bool(self.READ_ONLY_ERROR.search(line))
+                        refused_logins += bool(self.AUTHENTICATION_ERROR.search(line))
+        return refused_writes, refused_logins
 
-    def _logs(self) -> list[Path]:
+    def _log_files(self) -> list[Path]:
         folder = self._cluster.home.data / "clusters"
         return sorted(folder.glob("*/instances/*.log"))

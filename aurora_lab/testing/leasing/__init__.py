@@ -1,1 +1,1 @@
-"""The other side of the pytest fixtures: a process that lends databases to tests, and breaks their clusters."""
+"""The server side of the pytest fixtures: leases databases to tests and injects faults into their clusters."""

@@ -1,7 +1,6 @@
-"""The fixture's cluster where `pytest --aurora-url` names one on AWS.
+"""Leases databases in the cluster on AWS that `pytest --aurora-url` names.
 
-It's asked as any client asks it: by SQL, and by the RDS API with the user's own AWS settings. What neither can do
-skips the test.
+It uses only SQL and the RDS API, with the user's AWS settings. Operations that need more skip the test.
 """
 
 from __future__ import annotations
@@ -24,144 +23,152 @@ from psycopg import sql
 from aurora_lab.emulator.endpoints import names
 from aurora_lab.emulator.runtime.timeouts import wait_or_raise
 from aurora_lab.testing.cluster import Login
-from aurora_lab.testing.drill.evidence import WATCHER
-from aurora_lab.testing.drill.incidents import NotHereError
-from aurora_lab.testing.drill.triggers import Triggers
-from aurora_lab.testing.leasing.loan import CONNECT_SECONDS, Loan
-from aurora_lab.testing.settings import connection
+from aurora_lab.testing.connection_env import build_connection_variables
+from aurora_lab.testing.drill.incidents import UnsupportedIncidentError
+from aurora_lab.testing.drill.recorder import RECORDER_USER
+from aurora_lab.testing.drill.triggers import TriggerRecorder
+from aurora_lab.testing.leasing.lease import CONNECT_TIMEOUT_SECONDS, Lease
 
 POSTGRESQL_PORT = 5432
-CHINA = ".cn"
-"""Ends the names there."""
-FAILOVER_SECONDS = 300.0
-LOOK_SECONDS = 0.5
-NO_READER = "InvalidDBClusterStateFault"
+CHINA_SUFFIX = ".cn"
+"""The suffix of host names in AWS's China Regions."""
+FAILOVER_TIMEOUT_SECONDS = 300.0
+POLL_SECONDS = 0.5
+NO_READER_ERROR_CODE = "InvalidDBClusterStateFault"
 
 
-def host_of(url: str) -> names.HostName:
-    """The parts of the host name in a URL. Raises ValueError."""
+def parse_endpoint_host(url: str) -> names.HostName:
+    """Parse the host name in a URL. Raise ValueError if it isn't an RDS endpoint."""
     name = urlsplit(url).hostname or ""
-    if (host := names.parse_host_name(name.removesuffix(CHINA))) is None:
+    if (host := names.parse_host_name(name.removesuffix(CHINA_SUFFIX))) is None:
         raise ValueError(f"{name} is no endpoint of a cluster.")
     return host
 
 
-class AwsLoan(Loan):
-    def __init__(self, url: str, undo: ExitStack) -> None:
-        parts, self._host = urlsplit(url), host_of(url)
-        super().__init__(url, unquote(parts.path[1:]), undo)
+class AwsLease(Lease):
+    def __init__(self, url: str, cleanup: ExitStack) -> None:
+        parts, self._host = urlsplit(url), parse_endpoint_host(url)
+        super().__init__(url, unquote(parts.path[1:]), cleanup)
         self.endpoint, self._port = parts.hostname or "", parts.port or POSTGRESQL_PORT
-        label = names.LABEL_PREFIXES[names.EndpointKind.WRITER]
-        to_readers = names.LABEL_PREFIXES[names.EndpointKind.READER]
-        self.reader_endpoint = self.endpoint.replace(f".{label}", f".{to_readers}", 1)
+        writer_prefix = names.LABEL_PREFIXES[names.EndpointKind.WRITER]
+        reader_prefix = names.LABEL_PREFIXES[names.EndpointKind.READER]
+        self.reader_endpoint = self.endpoint.replace(f".{writer_prefix}", f".{reader_prefix}", 1)
         self.login = Login(unquote(parts.username or ""), unquote(parts.password or ""), self.database)
 
     def reader_url(self) -> str:
         url = self.url.replace(self.endpoint, self.reader_endpoint, 1)
 
-        def is_there() -> bool:
-            with suppress(psycopg.OperationalError), psycopg.connect(url, connect_timeout=CONNECT_SECONDS):
+        def can_connect() -> bool:
+            with (
+                suppress(psycopg.OperationalError),
+                psycopg.connect(url, connect_timeout=CONNECT_TIMEOUT_SECONDS),
+            ):
                 return True
             return False
 
-        wait_or_raise(is_there, "the reader has the test's database")
+        wait_or_raise(can_connect, "the reader has the test's database")
         return url
 
-    def variables(self) -> dict[str, str]:
-        return connection(self.login, (self.endpoint, self._port), (self.reader_endpoint, self._port))
+    def connection_variables(self) -> dict[str, str]:
+        return build_connection_variables(
+            self.login, (self.endpoint, self._port), (self.reader_endpoint, self._port)
+        )
 
     def environment(self, environ: Mapping[str, str]) -> dict[str, str]:
-        return {**environ, **self.variables()}
+        return {**environ, **self.connection_variables()}
 
-    def with_names(self, environ: Mapping[str, str]) -> list[str]:  # noqa: ARG002 - DNS knows them
+    def with_names(self, environ: Mapping[str, str]) -> list[str]:  # noqa: ARG002 - real DNS resolves the names
         return []
 
-    def rds(self) -> dict[str, str]:
+    def rds_client_options(self) -> dict[str, str]:
         return {"region_name": self._host.region}
 
     @cached_property
     def _rds(self) -> Any:
-        return boto3.client("rds", **self.rds())
+        return boto3.client("rds", **self.rds_client_options())
 
     def token_user(self) -> str:
-        _skip("a user that signs in with tokens needs a policy in the AWS account")
+        _raise_unsupported("a user that signs in with tokens needs a policy in the AWS account")
 
     def fail_over(self) -> None:
-        old, _ = self.roles()
+        old_writer, _ = self.writer_and_readers()
         try:
             self._rds.failover_db_cluster(DBClusterIdentifier=self._host.name)
         except self._rds.exceptions.ClientError as error:
-            if error.response["Error"]["Code"] != NO_READER:
+            if error.response["Error"]["Code"] != NO_READER_ERROR_CODE:
                 raise
-            _skip(error.response["Error"]["Message"])
-        self._wait(lambda: self._is_available() and self.roles()[0] != old, "the cluster has failed over")
-        self._wait(self._writes, "the new writer answers")
+            _raise_unsupported(error.response["Error"]["Message"])
+        self._wait_for(
+            lambda: self._is_available() and self.writer_and_readers()[0] != old_writer,
+            "the cluster has failed over",
+        )
+        self._wait_for(self._accepts_writes, "the new writer answers")
 
     def crash(self) -> None:
-        with psycopg.connect(self.url, autocommit=True) as bystander:
-            with suppress(psycopg.OperationalError):  # its answer is lost, with the server
-                self.administrate("", "SELECT aurora_inject_crash('instance')")
-            self._wait(lambda: not _answers(bystander), "the crash has ended all connections")
-        self._wait(self._writes, "the writer is back")
+        with psycopg.connect(self.url, autocommit=True) as idle_connection:
+            with suppress(psycopg.OperationalError):  # the crash drops the response
+                self.execute_as_admin("", "SELECT aurora_inject_crash('instance')")
+            self._wait_for(lambda: not _is_alive(idle_connection), "the crash has ended all connections")
+        self._wait_for(self._accepts_writes, "the writer is back")
 
     def lag(self, milliseconds: int) -> NoReturn:  # noqa: ARG002
-        _skip("nobody can choose the lag of readers on AWS")
+        _raise_unsupported("nobody can choose the lag of readers on AWS")
 
     def keep_old_names(self) -> NoReturn:
-        _skip("nobody can stop the DNS of AWS")
+        _raise_unsupported("nobody can stop the DNS of AWS")
 
     def expire_tokens(self) -> NoReturn:
-        _skip("a token expires after 15 minutes on AWS, and not before")
+        _raise_unsupported("a token expires after 15 minutes on AWS, and not before")
 
-    def roles(self) -> tuple[str, list[str]]:
-        """The writer, and the readers."""
+    def writer_and_readers(self) -> tuple[str, list[str]]:
+        """Return the identifiers of the writer and of the readers."""
         members = {
-            item["DBInstanceIdentifier"]: item["IsClusterWriter"]
-            for item in self._describe()["DBClusterMembers"]
+            member["DBInstanceIdentifier"]: member["IsClusterWriter"]
+            for member in self._describe_cluster()["DBClusterMembers"]
         }
-        (writer,) = (name for name, writes in members.items() if writes)
+        (writer,) = (name for name, is_writer in members.items() if is_writer)
         return writer, [name for name in members if name != writer]
 
-    def administrate(self, _instance: str, statement: str, *values: Any) -> list[list[Any]]:
-        """Run a statement on the writer; returns its rows."""
+    def execute_as_admin(self, _instance: str, statement: str, *values: Any) -> list[list[Any]]:
+        """Run a statement on the writer and return its rows."""
         try:
             with psycopg.connect(self.url, autocommit=True) as writer:
                 cursor = writer.execute(statement.encode(), values or None)
                 return [list(row) for row in cursor.fetchall()] if cursor.description else []
         except psycopg.errors.InsufficientPrivilege as error:
-            _skip(f"the user {self.login.user} may not do this: {error}")
+            _raise_unsupported(f"the user {self.login.user} may not do this: {error}")
 
-    def _describe(self) -> dict[str, Any]:
-        found = self._rds.describe_db_clusters(DBClusterIdentifier=self._host.name)
-        return dict(found["DBClusters"][0])
+    def _describe_cluster(self) -> dict[str, Any]:
+        response = self._rds.describe_db_clusters(DBClusterIdentifier=self._host.name)
+        return dict(response["DBClusters"][0])
 
     def _is_available(self) -> bool:
-        return bool(self._describe()["Status"] == "available")
+        return bool(self._describe_cluster()["Status"] == "available")
 
-    def _writes(self) -> bool:
-        """Whether the writer endpoint leads to a server that takes writes."""
+    def _accepts_writes(self) -> bool:
+        """Return whether the writer endpoint resolves to a server that accepts writes."""
         try:
-            with psycopg.connect(self.url, connect_timeout=CONNECT_SECONDS) as writer:
+            with psycopg.connect(self.url, connect_timeout=CONNECT_TIMEOUT_SECONDS) as writer:
                 return writer.execute("SELECT pg_is_in_recovery()").fetchone() == (False,)
         except psycopg.OperationalError:
             return False
 
-    def _wait(self, condition: Any, what: str) -> None:
-        wait_or_raise(condition, what, FAILOVER_SECONDS, LOOK_SECONDS)
+    def _wait_for(self, condition: Any, description: str) -> None:
+        wait_or_raise(condition, description, FAILOVER_TIMEOUT_SECONDS, POLL_SECONDS)
 
     @property
-    def superuser(self) -> bool:
-        """Nobody is one on AWS."""
+    def has_superuser(self) -> bool:
+        """AWS gives no user superuser privileges."""
         return False
 
-    def _new_recorder(self) -> Triggers:
-        return Triggers(self, self.url)
+    def _create_recorder(self) -> TriggerRecorder:
+        return TriggerRecorder(self, self.url)
 
-    def _refusals(self) -> None:
-        """The logs come too late."""
+    def _start_refusal_counter(self) -> None:
+        """Return None, because the server logs on AWS arrive too late."""
 
 
-def _answers(connection: psycopg.Connection[Any]) -> bool:
+def _is_alive(connection: psycopg.Connection[Any]) -> bool:
     try:
         connection.execute("SELECT 1")
     except psycopg.OperationalError:
@@ -169,26 +176,26 @@ def _answers(connection: psycopg.Connection[Any]) -> bool:
     return True
 
 
-def _skip(reason: str) -> NoReturn:
-    raise NotHereError(f"On AWS, this can't be done: {reason}")
+def _raise_unsupported(reason: str) -> NoReturn:
+    raise UnsupportedIncidentError(f"On AWS, this can't be done: {reason}")
 
 
-class AwsCluster:
-    """The cluster that `url` names."""
+class AwsLeaseProvider:
+    """Creates and leases databases in the cluster on AWS that `url` names."""
 
     def __init__(self, url: str) -> None:
-        """Raises ValueError."""
-        self._url, host = urlsplit(url), host_of(url)
+        """Raise ValueError if `url` doesn't name an RDS endpoint."""
+        self._url, host = urlsplit(url), parse_endpoint_host(url)
         file = Path(tempfile.gettempdir()) / f"aurora-lab-{getuser()}-{host.name}.{host.dns_id}.lock"
         self._lock = FileLock(file, thread_local=False)
 
-    def addresses(self) -> dict[str, str]:
-        """DNS knows them."""
+    def endpoint_addresses(self) -> dict[str, str]:
+        """Return no addresses, because real DNS resolves the names."""
         return {}
 
     @contextmanager
-    def database(self) -> Iterator[str]:
-        """The name of a fresh database. Raises LookupError."""
+    def temporary_database(self) -> Iterator[str]:
+        """Create a database, yield its name and drop it afterwards. Raise LookupError if it can't be created."""
         name = f"aurora_lab_{secrets.token_hex(4)}"
         try:
             with self._lock:
@@ -199,21 +206,23 @@ class AwsCluster:
             yield name
         finally:
             with self._lock:
-                self._remove(name)
+                self._drop_database(name)
 
     @contextmanager
-    def lend(self, database: str, *, to_a_test: bool) -> Iterator[AwsLoan]:
-        """One test at a time: what one breaks would break the others of pytest-xdist, too."""
-        with self._lock if to_a_test else nullcontext(), ExitStack() as undo:
-            yield AwsLoan(self._url._replace(path=f"/{database}").geturl(), undo)
+    def lease(self, database: str, *, for_test: bool) -> Iterator[AwsLease]:
+        """Lease `database`. Tests take turns, because one test's faults would hit other pytest-xdist workers too."""
+        with self._lock if for_test else nullcontext(), ExitStack() as cleanup:
+            yield AwsLease(self._url._replace(path=f"/{database}").geturl(), cleanup)
 
-    def _remove(self, name: str) -> None:
-        """Remove a database, and the role that has measured in it."""
+    def _drop_database(self, name: str) -> None:
+        """Drop a database, and the recorder's role if it exists."""
         self._execute(sql.SQL("DROP DATABASE {} WITH (FORCE)").format(sql.Identifier(name)))
-        if self._execute(sql.SQL("SELECT FROM pg_roles WHERE rolname = {}").format(WATCHER)):
-            self._execute(sql.SQL("DROP ROLE {}").format(sql.Identifier(WATCHER)))
+        if self._execute(sql.SQL("SELECT FROM pg_roles WHERE rolname = {}").format(RECORDER_USER)):
+            self._execute(sql.SQL("DROP ROLE {}").format(sql.Identifier(RECORDER_USER)))
 
     def _execute(self, statement: sql.Composed) -> int:
-        """Run a statement outside of the tests' databases; returns the number of rows."""
-        with psycopg.connect(self._url.geturl(), autocommit=True, connect_timeout=CONNECT_SECONDS) as office:
-            return office.execute(statement).rowcount
+        """Run a statement outside the tests' databases and return the number of rows."""
+        with psycopg.connect(
+            self._url.geturl(), autocommit=True, connect_timeout=CONNECT_TIMEOUT_SECONDS
+        ) as admin_connection:
+            return admin_connection.execute(statement).rowcount

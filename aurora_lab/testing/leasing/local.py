@@ -1,4 +1,4 @@
-"""The fixtures' clusters in regions of the test run's own. A test may break one: the next test finds it mended."""
+"""Leases databases in a cluster in a temporary region. If a test breaks the cluster, it is replaced."""
 
 from __future__ import annotations
 
@@ -17,219 +17,242 @@ from aurora_lab.emulator.client.client import endpoint_socket_addresses
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY, DUMMY_SECRET, Home
 from aurora_lab.emulator.endpoints.addresses import SocketAddress
 from aurora_lab.emulator.runtime.timeouts import wait_or_raise
-from aurora_lab.testing.cluster import MYSQL, POSTGRESQL, ProgramCluster, create
-from aurora_lab.testing.drill.evidence import Recorder, Refusals
-from aurora_lab.testing.drill.incidents import LACKING, NotHereError
-from aurora_lab.testing.drill.recorders import recorder_of
-from aurora_lab.testing.leasing.loan import Loan
-from aurora_lab.testing.names import found_by_name
-from aurora_lab.testing.own_region import info_of, own_region
-from aurora_lab.testing.settings import connection, environment, url_of
+from aurora_lab.testing.cluster import MYSQL, POSTGRESQL, ProgramCluster, create_cluster
+from aurora_lab.testing.connection_env import (
+    build_connection_variables,
+    build_database_url,
+    build_program_environment,
+)
+from aurora_lab.testing.drill.incidents import UNSUPPORTED_INCIDENTS, UnsupportedIncidentError
+from aurora_lab.testing.drill.recorder import Recorder, RefusalCounter
+from aurora_lab.testing.drill.recorder_factory import create_recorder
+from aurora_lab.testing.leasing.lease import Lease
+from aurora_lab.testing.name_resolution import resolvable_endpoints
+from aurora_lab.testing.temporary_region import require_region_info, temporary_region
 
-NAME = "aurora"
-READERS = 1
-PARAMETERS = {POSTGRESQL: {"rds.force_ssl": "0"}, MYSQL: {"performance_schema": "1"}}
-"""Some drivers use TLS only if they are told to. MySQL counts refused writes only in its performance schema."""
-OFFICE = {POSTGRESQL: "postgres", MYSQL: "office"}
-"""The database in which others are made."""
-CREATE = {
-    # Ten times as fast as a copy by way of the log, where nothing is flushed.
+CLUSTER_NAME = "aurora"
+READER_COUNT = 1
+CLUSTER_PARAMETERS = {POSTGRESQL: {"rds.force_ssl": "0"}, MYSQL: {"performance_schema": "1"}}
+"""Some drivers use TLS only when configured to. MySQL counts refused writes only in its performance schema."""
+ADMIN_DATABASES = {POSTGRESQL: "postgres", MYSQL: "office"}
+"""The database from which the tests' databases are created."""
+CREATE_DATABASE_SQL = {
+    # Without fsync, file_copy is ten times as fast as wal_log.
     POSTGRESQL: "CREATE DATABASE {} STRATEGY file_copy",
     MYSQL: "CREATE DATABASE {}",
 }
 TOKEN_USER = "app_with_token"
-TOKEN_ROLE = f"""
+CREATE_TOKEN_ROLE_SQL = f"""
 DO $$ BEGIN CREATE ROLE {TOKEN_USER} LOGIN; EXCEPTION WHEN duplicate_object THEN NULL; END $$;
 GRANT rds_iam, {{user}} TO {TOKEN_USER}"""
-MEND_SECONDS = 30.0
-UNREACHABLE = (psycopg.Error, pymysql.Error, client.RegionError, OSError)
+RECOVERY_TIMEOUT_SECONDS = 30.0
+CONNECTION_ERRORS = (psycopg.Error, pymysql.Error, client.RegionError, OSError)
 
 
-class LocalLoan(Loan):
-    def __init__(self, cluster: ProgramCluster, doors: dict[str, SocketAddress], undo: ExitStack) -> None:
-        url = url_of(cluster.login, doors[cluster.endpoint], cluster.engine)
-        super().__init__(url, cluster.login.database, undo)
+class LocalLease(Lease):
+    def __init__(
+        self, cluster: ProgramCluster, addresses: dict[str, SocketAddress], cleanup: ExitStack
+    ) -> None:
+        url = build_database_url(cluster.login, addresses[cluster.endpoint], cluster.engine)
+        super().__init__(url, cluster.login.database, cleanup)
         self._cluster = cluster
-        self._doors = doors
-        self._keeps_names = False
+        self._addresses = addresses
+        self._is_dns_frozen = False
         self.may_be_broken = False
         self.endpoint, self.reader_endpoint = cluster.endpoint, cluster.reader_endpoint
 
     def reader_url(self) -> str:
-        def is_there() -> bool:
-            with suppress(*UNREACHABLE), closing(self._cluster.connect(self.reader_endpoint)):
+        def can_connect() -> bool:
+            with suppress(*CONNECTION_ERRORS), closing(self._cluster.connect(self.reader_endpoint)):
                 return True
             return False
 
-        wait_or_raise(is_there, "the reader has the test's database")
-        return url_of(self._cluster.login, self._doors[self.reader_endpoint], self._cluster.engine)
+        wait_or_raise(can_connect, "the reader has the test's database")
+        return build_database_url(
+            self._cluster.login, self._addresses[self.reader_endpoint], self._cluster.engine
+        )
 
-    def variables(self) -> dict[str, str]:
+    def connection_variables(self) -> dict[str, str]:
         self.reader_url()
-        doors = self._doors[self.endpoint], self._doors[self.reader_endpoint]
-        # No certificate has these addresses.
+        addresses = self._addresses[self.endpoint], self._addresses[self.reader_endpoint]
+        # The certificates don't list these addresses, so they can't be verified.
         tls = {"PGSSLMODE": "require"} if self._cluster.engine == POSTGRESQL else {}
-        return {**connection(self._cluster.login, *doors, self._cluster.engine), **tls}
+        return {**build_connection_variables(self._cluster.login, *addresses, self._cluster.engine), **tls}
 
     def environment(self, environ: Mapping[str, str]) -> dict[str, str]:
-        return {**environment(self._cluster, environ), **self.variables()}
+        return {**build_program_environment(self._cluster, environ), **self.connection_variables()}
 
     def with_names(self, environ: Mapping[str, str]) -> list[str]:
-        way = self.undo.enter_context(found_by_name(self._cluster.addresses(), environ))
-        settings = [f"{name}={value}" for name, value in way.settings.items()]
-        return [*(["env", *settings] if settings else []), *way.prefix]
+        strategy = self.cleanup.enter_context(
+            resolvable_endpoints(self._cluster.endpoint_addresses(), environ)
+        )
+        assignments = [f"{name}={value}" for name, value in strategy.variables.items()]
+        return [*(["env", *assignments] if assignments else []), *strategy.command_prefix]
 
-    def rds(self) -> dict[str, str]:
+    def rds_client_options(self) -> dict[str, str]:
         self.may_be_broken = True
-        info = info_of(self._cluster.home)
+        info = require_region_info(self._cluster.home)
         keys = {"aws_access_key_id": DUMMY_KEY, "aws_secret_access_key": DUMMY_SECRET}
         return {"region_name": info.region, "endpoint_url": info.url, **keys}
 
     def token_user(self) -> str:
-        self._needs("token")
-        cluster, asked = self._cluster, {"DBClusterIdentifier": self._cluster.name, "ApplyImmediately": True}
-        self.undo.callback(cluster.rds.modify_db_cluster, **asked, EnableIAMDatabaseAuthentication=False)
-        cluster.rds.modify_db_cluster(**asked, EnableIAMDatabaseAuthentication=True)
-        cluster.wait()
-        cluster.administrate(cluster.roles()[0], TOKEN_ROLE.format(user=cluster.login.user))
+        self._require_supported("token")
+        cluster, params = self._cluster, {"DBClusterIdentifier": self._cluster.name, "ApplyImmediately": True}
+        self.cleanup.callback(cluster.rds.modify_db_cluster, **params, EnableIAMDatabaseAuthentication=False)
+        cluster.rds.modify_db_cluster(**params, EnableIAMDatabaseAuthentication=True)
+        cluster.wait_until_healthy()
+        cluster.execute_as_admin(
+            cluster.writer_and_readers()[0], CREATE_TOKEN_ROLE_SQL.format(user=cluster.login.user)
+        )
         return TOKEN_USER
 
     def fail_over(self) -> None:
         self.may_be_broken = True
         self._cluster.rds.failover_db_cluster(DBClusterIdentifier=self._cluster.name)
-        self._settle()
+        self._wait_for_recovery()
 
     def crash(self) -> None:
         self.may_be_broken = True
-        self._cluster.fault("instance", self._cluster.roles()[0], "kill")
-        self._settle()
+        self._cluster.inject_fault("instance", self._cluster.writer_and_readers()[0], "kill")
+        self._wait_for_recovery()
 
     @contextmanager
     def lag(self, milliseconds: int) -> Iterator[None]:
-        self._needs("lag")
-        home, usual = self._cluster.home, client.region_status(self._cluster.home)["replica_lag_ms"]
+        self._require_supported("lag")
+        home, original_lag = self._cluster.home, client.region_status(self._cluster.home)["replica_lag_ms"]
         client.call_lab_api(home, "replica-lag", {"milliseconds": milliseconds})
         yield
-        client.call_lab_api(home, "replica-lag", {"milliseconds": usual})
+        client.call_lab_api(home, "replica-lag", {"milliseconds": original_lag})
 
     @contextmanager
     def keep_old_names(self) -> Iterator[None]:
-        self._keeps_names = True
-        self._cluster.fault("dns", self._cluster.name, "keep")
+        self._is_dns_frozen = True
+        self._cluster.inject_fault("dns", self._cluster.name, "keep")
         yield
-        self._keeps_names = False
-        self._cluster.fault("dns", self._cluster.name, "undo")
+        self._is_dns_frozen = False
+        self._cluster.inject_fault("dns", self._cluster.name, "undo")
 
     def expire_tokens(self) -> None:
-        self._needs("token")
+        self._require_supported("token")
         client.call_lab_api(self._cluster.home, "expire-tokens", {})
 
-    def _needs(self, incident: str) -> None:
-        if reason := LACKING.get(self._cluster.engine, {}).get(incident):
-            raise NotHereError(f"This can't be done: {reason}")
+    def _require_supported(self, incident: str) -> None:
+        if reason := UNSUPPORTED_INCIDENTS.get(self._cluster.engine, {}).get(incident):
+            raise UnsupportedIncidentError(f"This can't be done: {reason}")
 
-    def _settle(self) -> None:
-        """Wait until everything runs again, and names lead there, unless they are kept."""
-        self._cluster.wait()
-        if not self._keeps_names:
-            self._cluster.fault("dns", self._cluster.name, "undo")
+    def _wait_for_recovery(self) -> None:
+        """Wait until the cluster is healthy, then update DNS unless it is frozen."""
+        self._cluster.wait_until_healthy()
+        if not self._is_dns_frozen:
+            self._cluster.inject_fault("dns", self._cluster.name, "undo")
 
-    def check(self) -> None:
-        """Wait until the cluster is as the next test needs it. Raises an error if that doesn't happen."""
-        self._cluster.wait(MEND_SECONDS)
-        self._cluster.fault("dns", self._cluster.name, "undo")
-        if len(self._cluster.roles()[1]) != READERS:
+    def require_healthy(self) -> None:
+        """Wait until the cluster is ready for the next test. Raise an exception if it doesn't recover."""
+        self._cluster.wait_until_healthy(RECOVERY_TIMEOUT_SECONDS)
+        self._cluster.inject_fault("dns", self._cluster.name, "undo")
+        if len(self._cluster.writer_and_readers()[1]) != READER_COUNT:
             raise LookupError("a reader is missing")
 
-    def _new_recorder(self) -> Recorder:
-        return recorder_of(self._cluster)
+    def _create_recorder(self) -> Recorder:
+        return create_recorder(self._cluster)
 
-    def _refusals(self) -> Refusals:
-        return self._recorder.refusals()
+    def _start_refusal_counter(self) -> RefusalCounter:
+        return self._recorder.start_refusal_counter()
 
 
-class LocalClusters:
-    """A test run's cluster. A test that leaves it broken costs the next one a new cluster, and nothing else."""
+class LocalLeaseProvider:
+    """Creates and leases databases in a test run's cluster, and replaces the cluster if a test leaves it broken."""
 
     def __init__(self, home: Home, engine: str = POSTGRESQL) -> None:
-        """Raises client.RegionError, TimeoutError."""
+        """Create the cluster. May raise `client.RegionError` or TimeoutError."""
         self._engine = engine
-        self._more = ExitStack()
+        self._replacement_regions = ExitStack()
         self._numbers = count(1)
-        self._begin(home)
+        self._create_cluster(home)
 
     def close(self) -> None:
-        """Remove all regions but the first, which was given."""
-        self._more.close()
+        """Remove the replacement regions. The first region belongs to the caller."""
+        self._replacement_regions.close()
 
-    def addresses(self) -> dict[str, str]:
-        """The address of each endpoint, by its name."""
-        return self._cluster.addresses()
+    def endpoint_addresses(self) -> dict[str, str]:
+        """Return the IP address of each endpoint, by host name."""
+        return self._cluster.endpoint_addresses()
 
     @contextmanager
-    def database(self) -> Iterator[str]:
-        """The name of a fresh database. It's dropped when the next one is made, which spares the last test that."""
+    def temporary_database(self) -> Iterator[str]:
+        """Create a database and yield its name.
+
+        It is dropped only when the next one is created, so that the last test doesn't wait for the drop.
+        """
         try:
-            name = self._new_database()
-        except UNREACHABLE:
-            self._begin(self._more.enter_context(own_region(NAME)))
-            name = self._new_database()
+            name = self._create_database()
+        except CONNECTION_ERRORS:
+            self._create_cluster(self._replacement_regions.enter_context(temporary_region(CLUSTER_NAME)))
+            name = self._create_database()
         self._in_use.add(name)
         yield name
         if name in self._in_use:
             self._in_use.remove(name)
-            self._spent.append(name)
+            self._pending_drops.append(name)
 
     @contextmanager
-    def lend(self, database: str, *, to_a_test: bool) -> Iterator[LocalLoan]:  # noqa: ARG002 - as on AWS
-        """A database, and the cluster around it. Raises LookupError if it went with a broken cluster."""
+    def lease(self, database: str, *, for_test: bool) -> Iterator[LocalLease]:  # noqa: ARG002 - only AWS needs it
+        """Lease `database` and repair the cluster afterwards.
+
+        Raise LookupError if the database was lost with a broken cluster.
+        """
         if database not in self._in_use:
             raise LookupError(
                 "An earlier test has left the cluster broken for good, and the database that the tests share is gone "
                 "with it. Run that test apart from the others."
             )
-        cluster, undo = copy(self._cluster), ExitStack()
+        cluster, cleanup = copy(self._cluster), ExitStack()
         cluster.login = replace(cluster.login, database=database)
-        found = LocalLoan(cluster, self._doors, undo)
-        yield found
+        lease = LocalLease(cluster, self._addresses, cleanup)
+        yield lease
         try:
-            undo.close()
-            if found.may_be_broken and database in self._in_use:
-                found.check()
+            cleanup.close()
+            if lease.may_be_broken and database in self._in_use:
+                lease.require_healthy()
         except Exception:
-            # Whatever it is that can't be mended: it goes with its region.
+            # The cluster can't be repaired, whatever the cause, so discard its region.
             if database in self._in_use:
                 self._in_use.clear()
             with suppress(client.RegionError):
                 client.stop_region(cluster.home)
 
-    def _begin(self, home: Home) -> None:
+    def _create_cluster(self, home: Home) -> None:
         engine = self._engine
-        self._cluster = create(
-            home, NAME, READERS, engine=engine, database=OFFICE[engine], parameters=PARAMETERS[engine]
+        self._cluster = create_cluster(
+            home,
+            CLUSTER_NAME,
+            READER_COUNT,
+            engine=engine,
+            database=ADMIN_DATABASES[engine],
+            parameters=CLUSTER_PARAMETERS[engine],
         )
-        self._doors = endpoint_socket_addresses(home)
-        # Asked once, for all the copies.
+        self._addresses = endpoint_socket_addresses(home)
+        # Fill the cached description once, for all copies of the cluster object.
         _ = self._cluster.endpoint
         self._in_use: set[str] = set()
-        self._spent: list[str] = []
+        self._pending_drops: list[str] = []
 
-    def _new_database(self) -> str:
-        """Raises one of UNREACHABLE."""
+    def _create_database(self) -> str:
+        """Drop the released databases and create a new one. May raise one of `CONNECTION_ERRORS`."""
         name = f"test_{next(self._numbers)}"
-        with closing(self._cluster.connect()) as office, office.cursor() as cursor:
-            while self._spent:
-                self._drop(cursor, self._spent.pop())
-            cursor.execute(CREATE[self._engine].format(name))
+        with closing(self._cluster.connect()) as admin_connection, admin_connection.cursor() as cursor:
+            while self._pending_drops:
+                self._drop_database(cursor, self._pending_drops.pop())
+            cursor.execute(CREATE_DATABASE_SQL[self._engine].format(name))
         return name
 
-    def _drop(self, cursor: Any, name: str) -> None:
-        """Drop a database, whoever is still in it."""
+    def _drop_database(self, cursor: Any, name: str) -> None:
+        """Drop a database, terminating its sessions."""
         if self._engine == POSTGRESQL:
             cursor.execute(f"DROP DATABASE IF EXISTS {name} WITH (FORCE)")
             return
         cursor.execute("SELECT id FROM information_schema.processlist WHERE db = %s", (name,))
-        for (number,) in cursor.fetchall():
-            with suppress(pymysql.OperationalError):  # it has just ended
-                cursor.execute("KILL %s", (number,))
+        for (session_id,) in cursor.fetchall():
+            with suppress(pymysql.OperationalError):  # the session has just ended
+                cursor.execute("KILL %s", (session_id,))
         cursor.execute(f"DROP DATABASE IF EXISTS {name}")

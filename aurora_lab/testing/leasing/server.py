@@ -1,8 +1,10 @@
-"""The lender's process: `python -m aurora_lab.testing.leasing.server`. `fixtures/lender.py` is its client.
+"""The lease server: `python -m aurora_lab.testing.leasing.server`. Its client is `fixtures/lease_client.py`.
 
-It reads a token from its standard input, prints its port, and ends with that input, even if pytest is killed. A request
-is a POST of `[name, arguments]` to a public method of `Lender`. The answer is `{"value": …}`, `{"skip": why}` or
-`{"error": why}`. HTTP lets a test call from several threads at once, as one does that fails over in the background.
+It reads a token from standard input and prints its port. It exits when standard input closes, even if pytest is
+killed. A request is a POST of `[method, arguments]` for a public method of `LeaseServer`.
+
+The response is `{"value": …}`, `{"skip": reason}` or `{"error": reason}`. HTTP lets a test call from several threads
+at once, for example to fail over in the background.
 """
 
 from __future__ import annotations
@@ -20,99 +22,104 @@ from socketserver import ThreadingTCPServer
 from typing import TYPE_CHECKING, Any
 
 from aurora_lab.emulator.runtime.environment import isolated_environment
-from aurora_lab.testing.own_region import starting_region
+from aurora_lab.testing.temporary_region import start_region_in_background
 
 if TYPE_CHECKING:
-    from aurora_lab.testing.leasing.aws import AwsCluster
-    from aurora_lab.testing.leasing.local import LocalClusters
+    from aurora_lab.testing.leasing.aws import AwsLeaseProvider
+    from aurora_lab.testing.leasing.local import LocalLeaseProvider
 
 
-class Lender:
-    """Whatever lasts, a loan or a `with` block, has a number until `leave` ends it."""
+class LeaseServer:
+    """The methods that clients call. Each lease and each open context has a numeric handle until `release`."""
 
     def __init__(self, stack: ExitStack) -> None:
         self._stack = stack
-        self._clusters: dict[str, LocalClusters | AwsCluster] = {}
-        self._open: dict[int, tuple[Any, ExitStack]] = {}
-        self._numbers = count(1)
+        self._clusters: dict[str, LocalLeaseProvider | AwsLeaseProvider] = {}
+        self._open_contexts: dict[int, tuple[Any, ExitStack]] = {}
+        self._handles = count(1)
         self._step = "starting a region"
         self._isolation = stack.enter_context(ExitStack())
         self._on_aws = False
 
-    def step(self) -> str:
-        """What a start is busy with."""
+    def current_step(self) -> str:
+        """Return the step that `start_cluster` is working on."""
         return self._step
 
-    def begin(self, engine: str, url: str | None) -> None:
+    def start_cluster(self, engine: str, url: str | None) -> None:
         """Start a cluster, unless `url` names one on AWS."""
         if url is not None:
-            from aurora_lab.testing.leasing.aws import AwsCluster  # noqa: PLC0415
+            from aurora_lab.testing.leasing.aws import AwsLeaseProvider  # noqa: PLC0415
 
             # A real account needs the user's own profile and credential helper.
             self._on_aws = True
             self._isolation.close()
-            self._clusters[engine] = AwsCluster(url)
+            self._clusters[engine] = AwsLeaseProvider(url)
             return
         if not self._on_aws:
             self._isolation.enter_context(isolated_environment())
-        region = self._stack.enter_context(
-            starting_region("aurora", lambda step: setattr(self, "_step", step))
+        wait_for_region = self._stack.enter_context(
+            start_region_in_background("aurora", lambda step: setattr(self, "_step", step))
         )
-        # Takes half as long to load as the region to start: both happen at once.
-        from aurora_lab.testing.leasing.local import LocalClusters  # noqa: PLC0415
+        # This import takes half as long as the region's start, so the two overlap.
+        from aurora_lab.testing.leasing.local import LocalLeaseProvider  # noqa: PLC0415
 
-        home, self._step = region(), "making a cluster"
-        self._clusters[engine] = self._stack.enter_context(closing(LocalClusters(home, engine)))
+        home, self._step = wait_for_region(), "making a cluster"
+        self._clusters[engine] = self._stack.enter_context(closing(LocalLeaseProvider(home, engine)))
 
-    def lend(self, engine: str, database: str | None, to_a_test: bool) -> dict[str, Any]:
-        """Lend a database that is lent already, or a fresh one."""
-        clusters = self._clusters[engine]
+    def acquire(self, engine: str, database: str | None, for_test: bool) -> dict[str, Any]:
+        """Lease `database`, which must already be in use, or a fresh database if it is None."""
+        provider = self._clusters[engine]
 
         @contextmanager
-        def lent() -> Iterator[Any]:
+        def lease_context() -> Iterator[Any]:
             with ExitStack() as stack:
-                name = database or stack.enter_context(clusters.database())
-                yield stack.enter_context(clusters.lend(name, to_a_test=to_a_test))
+                name = database or stack.enter_context(provider.temporary_database())
+                yield stack.enter_context(provider.lease(name, for_test=for_test))
 
-        number = self._enter(lent(), self._stack)
-        loan = self._open[number][0]
+        handle = self._register_context(lease_context(), self._stack)
+        lease = self._open_contexts[handle][0]
         return {
-            "number": number,
-            **{name: getattr(loan, name) for name in ("url", "endpoint", "reader_endpoint")},
+            "number": handle,
+            **{name: getattr(lease, name) for name in ("url", "endpoint", "reader_endpoint")},
         }
 
-    def call(self, loan: int, name: str, *arguments: Any) -> Any:
-        return getattr(self._open[loan][0], name)(*arguments)
+    def call(self, lease_handle: int, method: str, *arguments: Any) -> Any:
+        return getattr(self._open_contexts[lease_handle][0], method)(*arguments)
 
-    def enter(self, loan: int, name: str, *arguments: Any) -> int:
-        """Begin a `with` block, which ends with the loan at the latest."""
-        return self._enter(self.call(loan, name, *arguments), self._open[loan][0].undo)
+    def enter_context(self, lease_handle: int, method: str, *arguments: Any) -> int:
+        """Enter a context manager of a lease and return its handle. It exits with the lease at the latest."""
+        return self._register_context(
+            self.call(lease_handle, method, *arguments), self._open_contexts[lease_handle][0].cleanup
+        )
 
-    def leave(self, number: int) -> Any:
-        """End it. Returns what a block has found."""
-        found, stack = self._open.get(number, (None, ExitStack()))
+    def release(self, handle: int) -> Any:
+        """End a lease or exit a context. Return the context's results, if it has any."""
+        value, stack = self._open_contexts.get(handle, (None, ExitStack()))
         stack.close()
-        return found if isinstance(found, dict) else None
+        return value if isinstance(value, dict) else None
 
-    def address(self, name: str) -> str | None:
-        """The address of a host name, if that is one of a local region's."""
-        return next(filter(None, (each.addresses().get(name) for each in self._clusters.values())), None)
+    def resolve_host(self, name: str) -> str | None:
+        """Return the address of an endpoint in a local region, or None for any other host name."""
+        return next(
+            filter(None, (provider.endpoint_addresses().get(name) for provider in self._clusters.values())),
+            None,
+        )
 
-    def _enter(self, block: Any, within: ExitStack) -> int:
-        number, stack = next(self._numbers), ExitStack()
-        self._open[number] = stack.enter_context(block), stack
-        stack.callback(self._open.pop, number)
-        within.callback(stack.close)
-        return number
+    def _register_context(self, context: Any, parent: ExitStack) -> int:
+        handle, stack = next(self._handles), ExitStack()
+        self._open_contexts[handle] = stack.enter_context(context), stack
+        stack.callback(self._open_contexts.pop, handle)
+        parent.callback(stack.close)
+        return handle
 
 
-def answer(lender: Lender, name: str, arguments: list[Any]) -> dict[str, Any]:
+def dispatch_request(lease_server: LeaseServer, method: str, arguments: list[Any]) -> dict[str, Any]:
     try:
-        return {"value": getattr(lender, name)(*arguments)}
+        return {"value": getattr(lease_server, method)(*arguments)}
     except Exception as error:
-        from aurora_lab.testing.drill.incidents import NotHereError  # noqa: PLC0415 - as in `begin`
+        from aurora_lab.testing.drill.incidents import UnsupportedIncidentError  # noqa: PLC0415 - lazy for a fast start
 
-        return {"skip" if isinstance(error, NotHereError) else "error": str(error) or repr(error)}
+        return {"skip" if isinstance(error, UnsupportedIncidentError) else "error": str(error) or repr(error)}
 
 
 def main() -> None:
@@ -125,18 +132,20 @@ def main() -> None:
             if not hmac.compare_digest(self.headers.get("Authorization", "").encode(), token):
                 self.send_error(HTTPStatus.FORBIDDEN)
                 return
-            body = answer(lender, *json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
+            body = dispatch_request(
+                lease_server, *json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+            )
             self.send_response(HTTPStatus.OK)
             self.end_headers()
             self.wfile.write(json.dumps(body).encode())
 
         def log_message(self, *_: Any) -> None:
-            """Its standard error is for why it ended."""
+            """Log nothing: standard error is reserved for the reason why the server exited."""
 
-    # HTTPServer would ask DNS for this machine's name, which takes seconds on some.
+    # HTTPServer would look up this machine's name in DNS, which takes seconds on some machines.
     with ExitStack() as stack, ThreadingTCPServer(("127.0.0.1", 0), Handler) as server:
         server.daemon_threads = True
-        lender = Lender(stack)
+        lease_server = LeaseServer(stack)
         threading.Thread(target=server.serve_forever, daemon=True).start()
         print(server.server_address[1], flush=True)  # noqa: T201
         sys.stdin.read()

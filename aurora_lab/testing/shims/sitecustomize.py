@@ -1,24 +1,26 @@
-"""Lets Python find the names in the file $AURORA_LAB_HOSTS. On PYTHONPATH where nothing else helps."""
+"""Makes Python resolve the names in the file $AURORA_LAB_HOSTS. Put on PYTHONPATH as a last resort."""
 
 import os
 import socket
 from typing import Any
 
 
-def _known() -> dict[str, str]:
-    found = {}
-    with open(os.environ["AURORA_LAB_HOSTS"], encoding="utf-8") as file:  # noqa: PTH123 - in every Python of a program
+def _read_hosts_file() -> dict[str, str]:
+    addresses = {}
+    with open(os.environ["AURORA_LAB_HOSTS"], encoding="utf-8") as file:  # noqa: PTH123 - keeps start-up fast
         for line in file:
             address, *names = line.partition("#")[0].split() or [""]
-            found.update(dict.fromkeys(map(str.lower, names), address))
-    return found
+            addresses.update(dict.fromkeys(map(str.lower, names), address))
+    return addresses
 
 
-_ADDRESSES, _others = _known(), socket.getaddrinfo
+_ADDRESSES, _original_getaddrinfo = _read_hosts_file(), socket.getaddrinfo
 
 
-def _look_up(host: Any, *how: Any, **more: Any) -> Any:
-    return _others(_ADDRESSES.get(host.lower(), host) if isinstance(host, str) else host, *how, **more)
+def _getaddrinfo(host: Any, *args: Any, **kwargs: Any) -> Any:
+    return _original_getaddrinfo(
+        _ADDRESSES.get(host.lower(), host) if isinstance(host, str) else host, *args, **kwargs
+    )
 
 
-socket.getaddrinfo = _look_up
+socket.getaddrinfo = _getaddrinfo

@@ -61,7 +61,7 @@ def test_without_credentials_there_is_one_line_and_nothing_is_sent(
     with pytest.MonkeyPatch.context() as patch:
         (lab_shell if lab else plain_shell)(patch, tmp_path)
         result = run("aws", *command)
-    assert result.exit_code == commands.NO_CREDENTIALS == 3
+    assert result.exit_code == commands.EXIT_NO_CREDENTIALS == 3
     assert "default" in failed(result) if lab else "There are no AWS credentials" in failed(result)
     assert tried == []
 

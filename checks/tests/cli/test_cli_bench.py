@@ -9,8 +9,8 @@ import pytest
 from click.testing import CliRunner
 
 from aurora_lab.cli.bench import command
-from aurora_lab.cli.bench.command import PARTS
-from aurora_lab.cli.bench.region import Row, compared
+from aurora_lab.cli.bench.command import BENCHMARK_NAMES
+from aurora_lab.cli.bench.report import ResultRow, compare_rates
 
 
 class NoRegion:
@@ -19,32 +19,32 @@ class NoRegion:
     def __init__(self, _home: object, large: bool) -> None:
         self.large = large
 
-    def start(self) -> float:
+    def time_start(self) -> float:
         return 0.0
 
 
-def broken(_bench: object) -> list[Row]:
+def broken(_bench: object) -> list[ResultRow]:
     raise RuntimeError("the disk [red]\nis full")
 
 
 @pytest.fixture(autouse=True)
 def _three_parts(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(command, "own_home", lambda _name, **_options: nullcontext())
-    monkeypatch.setattr(command, "Bench", NoRegion)
+    monkeypatch.setattr(command, "temporary_home", lambda _name, **_options: nullcontext())
+    monkeypatch.setattr(command, "BenchRegion", NoRegion)
     parts = {
-        "first": lambda _bench: [Row("a start", 1.5, "s", 0.5, "by hand", "at most 4 x", True)],
+        "first": lambda _bench: [ResultRow("a start", 1.5, "s", 0.5, "by hand", "at most 4 x", True)],
         "second": broken,
-        "third": lambda _bench: [Row("a stop", 250.0, "ms")],
+        "third": lambda _bench: [ResultRow("a stop", 250.0, "ms")],
     }
-    monkeypatch.setattr(command, "MEASUREMENTS", parts)
+    monkeypatch.setattr(command, "BENCHMARKS", parts)
     monkeypatch.setenv("COLUMNS", "20")  # narrower than any line
 
 
 def test_what_fails_is_named_and_the_others_stand(capsys: pytest.CaptureFixture[str]) -> None:
-    assert command.measure_all() == 1
+    assert command.run_benchmarks() == 1
     lines = [" ".join(line.split()) for line in capsys.readouterr().out.splitlines()]
     assert lines == [
-        "what figure floor ratio promise",
+        "what figure baseline ratio promise",
         "a start 1.5 s 0.5 s (by hand) 3.00 at most 4 x kept",
         "second failed: RuntimeError: the disk [red] is full",
         "a stop 250 ms",
@@ -54,38 +54,38 @@ def test_what_fails_is_named_and_the_others_stand(capsys: pytest.CaptureFixture[
 def test_figures_are_printed_as_they_come(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def ended(_bench: object) -> list[Row]:
+    def ended(_bench: object) -> list[ResultRow]:
         raise KeyboardInterrupt
 
-    monkeypatch.setitem(command.MEASUREMENTS, "second", ended)
+    monkeypatch.setitem(command.BENCHMARKS, "second", ended)
     for as_json in (False, True):
         with pytest.raises(KeyboardInterrupt):
-            command.measure_all(as_json)
+            command.run_benchmarks(as_json)
         printed = capsys.readouterr().out
         assert "a start" in printed and "a stop" not in printed
     assert [row["ratio"] for row in json.loads(printed)] == [3.0]
 
 
 def test_json_and_a_part_alone(capsys: pytest.CaptureFixture[str]) -> None:
-    assert command.measure_all(as_json=True) == 1
+    assert command.run_benchmarks(as_json=True) == 1
     rows = json.loads(capsys.readouterr().out)
     assert [(row["what"], row["value"], bool(row["failure"])) for row in rows] == [
         ("a start", 1.5, False),
         ("second", None, True),
         ("a stop", 250.0, False),
     ]
-    assert command.measure_all(only=["third"]) == 0
+    assert command.run_benchmarks(only=["third"]) == 0
     assert "a start" not in capsys.readouterr().out
 
 
 def test_the_command_offers_what_there_is(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.undo()
-    assert tuple(command.MEASUREMENTS) == PARTS
+    assert tuple(command.BENCHMARKS) == BENCHMARK_NAMES
 
 
 def test_large_sizes_are_measured_when_asked_for(monkeypatch: pytest.MonkeyPatch) -> None:
-    parts = {"start": lambda bench: [Row("a large one" if bench.large else "a usual one", 1.0)]}
-    monkeypatch.setattr(command, "MEASUREMENTS", parts)
+    parts = {"start": lambda bench: [ResultRow("a large one" if bench.large else "a usual one", 1.0)]}
+    monkeypatch.setattr(command, "BENCHMARKS", parts)
     assert "a usual one" in CliRunner().invoke(command.bench_command).output
     assert "a large one" in CliRunner().invoke(command.bench_command, ["--large"]).output
     assert CliRunner().invoke(command.bench_command, ["grade", "--large"]).exit_code == 2
@@ -98,5 +98,5 @@ def test_large_sizes_are_measured_when_asked_for(monkeypatch: pytest.MonkeyPatch
 def test_a_limit_is_missed_only_by_more_than_the_noise(
     rates: list[float], kept: bool, within_noise: bool
 ) -> None:
-    row = compared("commits", rates, [100] * 4, "one flush", 1.0)
+    row = compare_rates("commits", rates, [100] * 4, "one flush", 1.0)
     assert (row.kept, row.within_noise) == (kept, within_noise)

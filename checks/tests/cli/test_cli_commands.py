@@ -152,7 +152,7 @@ def test_psql_goes_to_the_right_name(
 ) -> None:
     became: list[tuple[list[str], dict[str, str]]] = []
     words = ["-Atc", "SELECT 1", "--", "-x"]
-    monkeypatch.setattr(connect, "_run", lambda command, environment: became.append((command, environment)))
+    monkeypatch.setattr(connect, "_exec", lambda command, environment: became.append((command, environment)))
     os.environ["PGPASSWORD"] = "given"
     os.environ["PGSERVICE"] = "production"
     result = run("psql", "Shop", *wanted, "--", *words)
@@ -207,7 +207,7 @@ def test_the_unexpected_is_a_sentence_and_its_traceback_is_kept(
     def fail() -> None:
         raise KeyError("a line\nand another")
 
-    monkeypatch.setattr("aurora_lab.cli.context.home", fail)
+    monkeypatch.setattr("aurora_lab.cli.context.get_home", fail)
     result = run("status")
     assert result.exit_code == 1
     assert len(result.stderr.splitlines()) == 1
@@ -273,7 +273,7 @@ def test_an_old_python_gets_as_far_as_the_sentence(module: object) -> None:
 
 
 def test_an_old_python_is_told_what_to_do(monkeypatch: pytest.MonkeyPatch) -> None:
-    assert cli.version_complaint((3, 11)) == cli.version_complaint((3, 15)) == ""
+    assert cli.python_version_error((3, 11)) == cli.python_version_error((3, 15)) == ""
     monkeypatch.setattr(sys, "version_info", (3, 9, 2, "final", 0))
     with pytest.raises(SystemExit, match=r"needs Python 3.11 or newer, and this is Python 3.9\. Run `uv"):
         importlib.reload(cli)

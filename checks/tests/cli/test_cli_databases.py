@@ -73,7 +73,7 @@ def test_status_without_a_cluster_shows_the_instances(run: Run, region: StandIn)
 @pytest.mark.usefixtures("sales")
 def test_psql_reaches_an_instance_by_its_one_name(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
     became: list[list[str]] = []
-    monkeypatch.setattr(connect, "_run", lambda command, _environment: became.append(command))
+    monkeypatch.setattr(connect, "_exec", lambda command, _environment: became.append(command))
     assert run("psql", "Sales", "--", "-l").exit_code == 0
     assert became[0][1:] == ["-h", f"sales.{DOMAIN}", "-p", "5432", "-U", "owner", "-d", "sales", "-l"]
 

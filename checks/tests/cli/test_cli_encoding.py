@@ -18,5 +18,8 @@ def test_commands_print_to_a_latin_1_terminal(command: list[str], tmp_path) -> N
 
 
 def test_symbols_become_similar_ones_and_letters_stay() -> None:
-    encoding.never_fail_to_print()
-    assert "✓ café → Dvořák… ☃".encode("iso-8859-1", encoding.HANDLER) == b"+ caf\xe9 > Dvor\xe1k... ?"
+    encoding.enable_transliteration()
+    assert (
+        "✓ café → Dvořák… ☃".encode("iso-8859-1", encoding.ERROR_HANDLER_NAME)
+        == b"+ caf\xe9 > Dvor\xe1k... ?"
+    )

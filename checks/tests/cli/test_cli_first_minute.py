@@ -11,7 +11,7 @@ from aurora_lab.cli.learning import jupyter
 from aurora_lab.cli.region.doctor import check_ports
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.grader.sandbox import KeptSandbox
+from aurora_lab.grader.sandbox.process import ProcessSandbox
 from support.stand_in_region import Run, StandIn
 
 
@@ -24,7 +24,7 @@ def test_a_container_prints_its_link_between_the_words_about_it(
         ready = given[-1]
         ready("http://127.0.0.1:8888/lab")
 
-    monkeypatch.setattr(jupyter, "serve", serve)
+    monkeypatch.setattr(jupyter, "serve_jupyterlab", serve)
     monkeypatch.setattr(client, "stop_region", lambda home: None)  # noqa: ARG005 - as it is called
     printed = run("serve", "--port", "8899").stdout.splitlines()
     assert printed[-3].endswith("Open this address in your browser:")
@@ -43,9 +43,9 @@ def test_the_doctor_knows_the_regions_own_port(home: Home, region: StandIn) -> N
 
 def test_root_is_not_told_to_become_root(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("os.geteuid", lambda: 1000)
-    assert "or root, would" in KeptSandbox(None, namespaces=False).says
+    assert "or root, would" in ProcessSandbox(None, namespaces=False).description
     monkeypatch.setattr("os.geteuid", lambda: 0)
-    assert "every user may read, would" in KeptSandbox(None, namespaces=False).says
+    assert "every user may read, would" in ProcessSandbox(None, namespaces=False).description
 
 
 @pytest.mark.parametrize("command", ["notes", "build"])

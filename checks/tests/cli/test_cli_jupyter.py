@@ -16,9 +16,14 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from aurora_lab.cli.failure import CommandError
-from aurora_lab.cli.learning import jupyter
-from aurora_lab.cli.learning.jupyter import Session, arguments, free_port, wants_browser
+from aurora_lab.cli.errors import CommandError
+from aurora_lab.cli.learning import terminal
+from aurora_lab.cli.learning.jupyter import (
+    JupyterSession,
+    can_open_browser,
+    reserve_port,
+    standalone_arguments,
+)
 from aurora_lab.emulator.controlplane.home import DUMMY_KEY, Home
 from support.another_user import skip_unless_let_in
 from support.aws_programs import pretended
@@ -165,28 +170,28 @@ def test_an_ordinary_user_without_a_home_folder(region: StandIn, home: Home, tmp
 
 
 def test_root_is_allowed_only_where_it_is_root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    session = Session(tmp_path / "jupyter", tmp_path)
-    session.prepare()
+    session = JupyterSession(tmp_path / "jupyter", tmp_path)
+    session.write_config()
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
-    assert "--ServerApp.allow_root=False" in arguments(session, None, 8888, False)
+    assert "--ServerApp.allow_root=False" in standalone_arguments(session, None, 8888, False)
     monkeypatch.setattr(os, "geteuid", lambda: 0)
-    assert "--ServerApp.allow_root=True" in arguments(session, None, 8888, False)
+    assert "--ServerApp.allow_root=True" in standalone_arguments(session, None, 8888, False)
 
 
 def test_two_that_start_at_once_get_ports_of_their_own() -> None:
-    with free_port(None) as first, free_port(None) as second, socket.socket() as taken:
+    with reserve_port(None) as first, reserve_port(None) as second, socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))
         taken.listen()
         assert first != second
-        with pytest.raises(CommandError, match="is taken"), free_port(taken.getsockname()[1]):
+        with pytest.raises(CommandError, match="is taken"), reserve_port(taken.getsockname()[1]):
             pass
-        with free_port(first) as wanted:
+        with reserve_port(first) as wanted:
             assert wanted == first
 
 
 def test_the_token_is_kept_and_only_ones_own(tmp_path: Path) -> None:
-    session = Session(tmp_path / "jupyter", tmp_path)
-    session.prepare()
+    session = JupyterSession(tmp_path / "jupyter", tmp_path)
+    session.write_config()
     token = session.token()
     assert session.token() == token
     assert len(token) == 48
@@ -195,26 +200,26 @@ def test_the_token_is_kept_and_only_ones_own(tmp_path: Path) -> None:
 
 
 def test_the_files_of_killed_servers_go_when_the_next_one_starts(tmp_path: Path) -> None:
-    session = Session(tmp_path / "jupyter", tmp_path)
-    session.runtime.mkdir(parents=True)
+    session = JupyterSession(tmp_path / "jupyter", tmp_path)
+    session.runtime_dir.mkdir(parents=True)
     with subprocess.Popen([sys.executable, "-c", ""]) as killed:
         killed.wait()
     ours, kernel = f"jpserver-{os.getpid()}.json", "kernel-0123.json"
     for name in (ours, f"jpserver-{killed.pid}.json", f"jpserver-{killed.pid}-open.html", kernel):
-        (session.runtime / name).touch()
-    session.prepare()
-    assert {path.name for path in session.runtime.iterdir()} == {ours, kernel}
-    (session.runtime / ours).unlink()
-    session.prepare()
-    assert list(session.runtime.iterdir()) == []
+        (session.runtime_dir / name).touch()
+    session.write_config()
+    assert {path.name for path in session.runtime_dir.iterdir()} == {ours, kernel}
+    (session.runtime_dir / ours).unlink()
+    session.write_config()
+    assert list(session.runtime_dir.iterdir()) == []
 
 
 def test_a_browser_in_the_terminal_is_never_opened(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "platform", "linux")
-    monkeypatch.setattr("aurora_lab.cli.learning.jupyter._windows_subsystem", lambda: False)
-    assert not wants_browser({"TERM": "xterm"})
-    assert wants_browser({"DISPLAY": ":0"})
-    assert wants_browser({"WAYLAND_DISPLAY": "wayland-0"})
+    monkeypatch.setattr("aurora_lab.cli.learning.jupyter._is_wsl", lambda: False)
+    assert not can_open_browser({"TERM": "xterm"})
+    assert can_open_browser({"DISPLAY": ":0"})
+    assert can_open_browser({"WAYLAND_DISPLAY": "wayland-0"})
 
 
 @pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])
@@ -232,7 +237,7 @@ def test_a_terminals_shell_keeps_ones_own_settings_and_ends_in_the_region(
     for name, text in ((".bashrc", posix), (".zshrc", posix), (".config/fish/config.fish", fish)):
         (own / name).parent.mkdir(parents=True, exist_ok=True)
         (own / name).write_text(text)
-    jupyter.write_files(tmp_path)
+    terminal.write_startup_files(tmp_path)
     environ = {
         "PATH": os.environ["PATH"],
         "HOME": str(own),
@@ -241,8 +246,10 @@ def test_a_terminals_shell_keeps_ones_own_settings_and_ends_in_the_region(
         "AURORA_LAB_HOME": str(home.folder),
     }
     show = 'echo "$OWN_SETTING $AWS_ENDPOINT_URL <$AWS_PROFILE>"; command -v aws; command -v psql; exit\n'
-    done = ran(jupyter.command(tmp_path, environ), env=environ, input=show, cwd=tmp_path, timeout=SECONDS)
+    done = ran(
+        terminal.terminal_command(tmp_path, environ), env=environ, input=show, cwd=tmp_path, timeout=SECONDS
+    )
     assert f"kept {region.url} <>" in done.stdout, done.stderr
     assert f"{home.programs_folder}/aws" in done.stdout, "which runs the shell's own"
     assert "/psql" in done.stdout
-    assert jupyter.GRADED in done.stdout.splitlines()
+    assert terminal.GRADING_NOTICE in done.stdout.splitlines()

@@ -67,7 +67,7 @@ LAST_WORDS = {
 SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGKILL)
 
 pytestmark = further.slow(
-    "aurora_lab/emulator/runtime/ownership.py", "aurora_lab/emulator/client/", "aurora_lab/cli/failure.py"
+    "aurora_lab/emulator/runtime/ownership.py", "aurora_lab/emulator/client/", "aurora_lab/cli/signals.py"
 )
 
 

@@ -8,21 +8,21 @@ from typing import Any
 import pytest
 
 from aurora_lab.emulator.controlplane.home import Home
-from aurora_lab.testing.local_names import LocalNames, answer_names
+from aurora_lab.testing.resolver import EndpointResolver, install_resolver
 from support.stand_in_region import DOMAIN, StandIn
 
 GLOBAL = "world.global-gabc.global.rds.amazonaws.com"
 
 
 @pytest.fixture
-def names(region: StandIn, home: Home) -> LocalNames:
+def names(region: StandIn, home: Home) -> EndpointResolver:
     """Answers that show who is asked for what."""
     region.names = {
         f"shop.cluster-{DOMAIN}": "127.9.8.7",
         f"pooled.proxy-{DOMAIN}": "127.1.2.3",
         GLOBAL: "127.0.0.1",
     }
-    return LocalNames(home, lambda host, *_: host)
+    return EndpointResolver(home, lambda host, *_: host)
 
 
 @pytest.mark.parametrize(
@@ -35,18 +35,20 @@ def names(region: StandIn, home: Home) -> LocalNames:
         *((other, other) for other in (f"gone.{DOMAIN}", "rds.us-west-2.amazonaws.com", "", None, b"x")),
     ],
 )
-def test_the_regions_names_lead_to_it_and_no_others(names: LocalNames, host: Any, answer: Any) -> None:
+def test_the_regions_names_lead_to_it_and_no_others(names: EndpointResolver, host: Any, answer: Any) -> None:
     assert names(host, 5432) == answer
 
 
 def test_without_a_region_everybody_else_is_asked(home: Home) -> None:
-    assert LocalNames(home, lambda host, *_: host)(f"shop.{DOMAIN}", 5432) == f"shop.{DOMAIN}"
+    assert EndpointResolver(home, lambda host, *_: host)(f"shop.{DOMAIN}", 5432) == f"shop.{DOMAIN}"
 
 
-def test_it_takes_its_place_once(names: LocalNames, home: Home, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_it_takes_its_place_once(
+    names: EndpointResolver, home: Home, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(socket, "getaddrinfo", names)
-    answer_names(home)
+    install_resolver(home)
     assert socket.getaddrinfo is names
     monkeypatch.setattr(socket, "getaddrinfo", lambda *_: "another's")
-    answer_names(home)
+    install_resolver(home)
     assert socket.getaddrinfo(f"gone.{DOMAIN}", 5432) == "another's"  # type: ignore[comparison-overlap]

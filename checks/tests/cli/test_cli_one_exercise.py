@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from aurora_lab.cli.learning import one_exercise
+from aurora_lab.cli.learning import single_exercise
 
 
 class SlowKernel:
@@ -22,11 +22,11 @@ class SlowKernel:
 
 def test_a_kernel_that_loads_slowly_is_not_taken_for_dead() -> None:
     kernel = SlowKernel(3)
-    one_exercise._wait_until_ready(kernel)
+    single_exercise._wait_until_ready(kernel)
     assert kernel.misses == 0
 
 
 def test_a_kernel_that_never_answers_is(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(one_exercise, "READY_SECONDS", 0.01)
+    monkeypatch.setattr(single_exercise, "KERNEL_READY_SECONDS", 0.01)
     with pytest.raises(RuntimeError, match="died"):
-        one_exercise._wait_until_ready(SlowKernel(float("inf")))
+        single_exercise._wait_until_ready(SlowKernel(float("inf")))

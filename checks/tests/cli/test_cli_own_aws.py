@@ -67,9 +67,9 @@ def test_a_program_is_asked_for_its_version_only_once(tmp_path: Path) -> None:
 
 def test_the_doctor_names_the_aws_that_is_used(tmp_path: Path) -> None:
     own = pretended(tmp_path / "own", "2.36.47")
-    found = doctor.check_aws({"PATH": os.pathsep.join([str(LAB.parent), str(own.parent)])})
+    found = doctor.check_aws_cli({"PATH": os.pathsep.join([str(LAB.parent), str(own.parent)])})
     assert (found.level, found.found) == (doctor.Level.GOOD, f"2.36.47 (your own, {own})")
-    found = doctor.check_aws({"PATH": str(LAB.parent)})
+    found = doctor.check_aws_cli({"PATH": str(LAB.parent)})
     assert found.found.startswith("1.")
     assert str(LAB) in found.found
 
@@ -80,6 +80,6 @@ def test_the_doctor_accuses_no_aws_that_is_only_slow(tmp_path: Path, monkeypatch
     slow.chmod(0o755)
     monkeypatch.setattr(launchers, "VERSION_TIMEOUT_SECONDS", 0.1)
     monkeypatch.setattr(doctor, "program_folders", lambda _: [])
-    found = doctor.check_aws({"PATH": f"{tmp_path}:/bin"})
+    found = doctor.check_aws_cli({"PATH": f"{tmp_path}:/bin"})
     assert found.found == f"{slow} did not say its version"
     assert "real AWS" not in found.advice

@@ -15,8 +15,8 @@ from urllib.parse import urlsplit
 import pytest
 import websocket
 
-from aurora_lab.cli.failure import CommandError
-from aurora_lab.cli.learning.jupyter import VARIABLE, find_proxy
+from aurora_lab.cli.errors import CommandError
+from aurora_lab.cli.learning.reverse_proxy import ADDRESS_VARIABLE, detect_reverse_proxy
 from support.jupyter_session import SECONDS, environment, opened
 from support.stand_in_region import Run, StandIn
 
@@ -99,12 +99,12 @@ def test_a_codespace_prints_the_address_that_works_there(region: StandIn, tmp_pa
 
 
 def test_a_setting_names_any_other_proxy() -> None:
-    assert find_proxy({}) is None
-    assert find_proxy({**CODESPACE, "CODESPACES": ""}) is None
-    proxy = find_proxy({**CODESPACE, VARIABLE: "https://{port}--lab.example.org/"})
+    assert detect_reverse_proxy({}) is None
+    assert detect_reverse_proxy({**CODESPACE, "CODESPACES": ""}) is None
+    proxy = detect_reverse_proxy({**CODESPACE, ADDRESS_VARIABLE: "https://{port}--lab.example.org/"})
     assert proxy is not None
-    assert proxy.address(8889) == "https://8889--lab.example.org"
-    pattern = str(proxy.settings(8889)["ServerApp.allow_origin_pat"])
+    assert proxy.public_url(8889) == "https://8889--lab.example.org"
+    pattern = str(proxy.jupyter_settings(8889)["ServerApp.allow_origin_pat"])
     assert re.fullmatch(pattern, "https://8889--lab.example.org")
     assert not re.fullmatch(pattern, "https://8889--labxexample.org")
 
@@ -114,7 +114,7 @@ def test_a_setting_names_any_other_proxy() -> None:
 )
 def test_an_address_that_is_none_is_refused_before_anything_starts(given: str, run: Run) -> None:
     with pytest.raises(CommandError, match="no path"):
-        find_proxy({VARIABLE: given})
-    said = run("--no-browser", env={VARIABLE: given})
+        detect_reverse_proxy({ADDRESS_VARIABLE: given})
+    said = run("--no-browser", env={ADDRESS_VARIABLE: given})
     assert said.exit_code == 1
     assert repr(given) in said.stderr

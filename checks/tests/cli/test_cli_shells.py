@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.cli.region.connect import SHELLS, detect, render
+from aurora_lab.cli.region.env import SHELLS, detect_shell, format_shell_commands
 from aurora_lab.emulator.client.environment import EnvironmentChange
 from support.running import ran
 
@@ -42,7 +42,7 @@ def test_a_real_shell_gets_every_value_as_it_is(shell: str, tmp_path: Path) -> N
     path = os.pathsep.join([str(tmp_path / "a 'b' $c"), "/usr/bin", "/bin"])
     change = EnvironmentChange({**NASTY, "PATH": path}, ("GONE", "NEVER_THERE"))
     before = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "GONE": "x", "STAYS": "y"}
-    after = evaluated(shell, render(change, shell), before)
+    after = evaluated(shell, format_shell_commands(change, shell), before)
     assert {name: after.get(name) for name in NASTY} == NASTY
     assert after["PATH"] == path
     assert after["STAYS"] == "y"
@@ -50,7 +50,7 @@ def test_a_real_shell_gets_every_value_as_it_is(shell: str, tmp_path: Path) -> N
 
 
 def test_an_eval_without_quotes_works_for_plain_values() -> None:
-    lines = render(EnvironmentChange({"ONE": "1", "TWO": "two"}, ("GONE",)), "bash")
+    lines = format_shell_commands(EnvironmentChange({"ONE": "1", "TWO": "two"}, ("GONE",)), "bash")
     done = ran(
         ["bash", "--norc", "-c", 'eval $1; echo "$ONE $TWO ${GONE-gone}"', "-", lines],
         env={"PATH": os.environ["PATH"], "GONE": "x"},
@@ -70,4 +70,4 @@ def test_an_eval_without_quotes_works_for_plain_values() -> None:
     ],
 )
 def test_the_shell_is_the_nearest_one_above(above: list[str], shell: str) -> None:
-    assert detect(above) == shell
+    assert detect_shell(above) == shell

@@ -22,7 +22,7 @@ from support.local_region import eventually, local_region
 
 SECONDS = 60.0
 
-pytestmark = further.slow("aurora_lab/course/shift/", "aurora_lab/cli/learning/shifting.py")
+pytestmark = further.slow("aurora_lab/course/shift/", "aurora_lab/cli/learning/shift.py")
 
 
 @pytest.mark.parametrize(

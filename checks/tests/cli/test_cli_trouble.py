@@ -14,8 +14,8 @@ import pytest
 from rich.text import Text
 
 from aurora_lab.cli import context
-from aurora_lab.cli.failure import sentence_for
-from aurora_lab.cli.learning.opening import choose_lesson
+from aurora_lab.cli.errors import explain_os_error
+from aurora_lab.cli.learning.open import choose_lesson
 from aurora_lab.cli.region import doctor, logs
 from aurora_lab.cli.region.doctor import Level
 from aurora_lab.course.lesson_record import LessonRecord
@@ -124,11 +124,11 @@ def test_a_port_that_is_taken(run: Run) -> None:
     ],
 )
 def test_the_systems_refusals_in_plain_words(error: OSError, sentence: str) -> None:
-    assert (sentence_for(error) or "").startswith(sentence)
+    assert (explain_os_error(error) or "").startswith(sentence)
 
 
 def test_a_refusal_without_plain_words_keeps_its_traceback() -> None:
-    assert sentence_for(OSError(errno.EIO, "Input/output error", "/x")) is None
+    assert explain_os_error(OSError(errno.EIO, "Input/output error", "/x")) is None
 
 
 def test_reset_moves_the_home_aside_and_says_where(run: Run, home: Home) -> None:
@@ -257,7 +257,7 @@ def test_a_terminal_is_told_nothing_by_what_others_have_written(
     home.log.write_text(f"{evil}\n")
     assert run("logs").stdout == f"{shown}\n"
     assert shown.partition(" --")[0] in run("logs", evil).stderr
-    context.console().print(Text("\x1b]0;pwned\x9b2J", "red"))
+    context.make_console().print(Text("\x1b]0;pwned\x9b2J", "red"))
     assert capsys.readouterr().out == "\\x1b]0;pwned\\x9b2J\n"
 
 
@@ -283,7 +283,7 @@ def test_an_older_aws_before_ours_is_named(tmp_path: Path) -> None:
     older = tmp_path / "aws"
     older.write_text("#!/bin/sh\necho aws-cli/1.44.0 Python/3.11\n")
     older.chmod(0o755)
-    found = doctor.check_aws({"PATH": str(tmp_path)})
+    found = doctor.check_aws_cli({"PATH": str(tmp_path)})
     assert found.level is Level.NOTE
     assert f"in this shell `aws` means another one, {older}" in found.found
 
@@ -293,7 +293,7 @@ def test_an_older_aws_before_ours_is_named(tmp_path: Path) -> None:
     [((1, 44, 9), False), ((1, 46, 0), True), ((2, 9, 19), False), ((2, 13, 0), True), ((), False)],
 )
 def test_which_aws_obeys_the_endpoint(known: tuple[int, ...], obeys: bool) -> None:
-    assert doctor._obeys(known) is obeys
+    assert doctor._supports_endpoint_url(known) is obeys
 
 
 def test_findings_about_what_is_low() -> None:

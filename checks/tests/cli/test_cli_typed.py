@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.cli import typed
+from aurora_lab.cli import invocation
 from aurora_lab.cli.main import main
 from support.stand_in_region import Run
 
@@ -36,10 +36,10 @@ def installed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 def test_a_program_on_the_path_is_called_by_its_name(installed: Path, tmp_path: Path) -> None:
     started = str(installed / "aurora-lab")
-    assert typed.program({"PATH": str(installed)}, started) == "aurora-lab"
+    assert invocation.detect_invocation({"PATH": str(installed)}, started) == "aurora-lab"
     (tmp_path / "links").mkdir()  # as `uv tool install` and pipx do it
     (tmp_path / "links" / "aurora-lab").symlink_to(installed / "aurora-lab")
-    assert typed.program({"PATH": f"/bin:{tmp_path / 'links'}"}, started) == "aurora-lab"
+    assert invocation.detect_invocation({"PATH": f"/bin:{tmp_path / 'links'}"}, started) == "aurora-lab"
 
 
 def test_a_program_that_the_shell_does_not_find_is_called_by_its_path(
@@ -48,39 +48,51 @@ def test_a_program_that_the_shell_does_not_find_is_called_by_its_path(
     started = str(installed / "aurora-lab")
     another = program(tmp_path / "another", "aurora-lab").parent
     for path in ("/bin", f"{another}:/bin"):
-        assert typed.program({"PATH": path}, started) == started
+        assert invocation.detect_invocation({"PATH": path}, started) == started
     module = str(tmp_path / "aurora_lab" / "cli" / "__main__.py")
-    assert typed.program({"PATH": "/bin"}, module) == f"{shlex.quote(sys.executable)} -m aurora_lab.cli"
+    assert (
+        invocation.detect_invocation({"PATH": "/bin"}, module)
+        == f"{shlex.quote(sys.executable)} -m aurora_lab.cli"
+    )
 
 
 def test_uv_run_in_the_projects_folder_is_said(installed: Path, tmp_path: Path) -> None:
     uv = program(tmp_path / "uv-bin", "uv")
     started = str(installed / "aurora-lab")
     child = {"UV": str(uv), "PATH": f"{installed}:{uv.parent}:/bin"}
-    assert typed.in_checkout()
-    assert typed.program(child, started) == "uv run aurora-lab"
+    assert invocation.is_source_checkout()
+    assert invocation.detect_invocation(child, started) == "uv run aurora-lab"
     # uv itself may be called by pipx, or by its path.
-    assert typed.program({**child, "PATH": f"{installed}:/bin"}, started) == f"{uv} run aurora-lab"
+    assert (
+        invocation.detect_invocation({**child, "PATH": f"{installed}:/bin"}, started)
+        == f"{uv} run aurora-lab"
+    )
     from_pipx = {"UV": "/home/ada/.cache/pipx/0123/bin/uv", "PATH": f"{installed}:/bin"}
-    assert typed.program(from_pipx, started) == "pipx run uv run aurora-lab"
+    assert invocation.detect_invocation(from_pipx, started) == "pipx run uv run aurora-lab"
     # An active environment, and a shell that leads to the region, find the program by themselves.
-    assert typed.program({**child, "PATH": f"{installed}:{child['PATH']}"}, started) == "aurora-lab"
-    assert typed.program({**child, "AURORA_LAB_SAVED": "{}"}, started) == "aurora-lab"
+    assert (
+        invocation.detect_invocation({**child, "PATH": f"{installed}:{child['PATH']}"}, started)
+        == "aurora-lab"
+    )
+    assert invocation.detect_invocation({**child, "AURORA_LAB_SAVED": "{}"}, started) == "aurora-lab"
 
 
 def test_uv_tool_run_of_an_installed_copy_is_no_uv_run(
     installed: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(typed, "in_checkout", lambda: False)
+    monkeypatch.setattr(invocation, "is_source_checkout", lambda: False)
     started = str(installed / "aurora-lab")
-    assert typed.program({"UV": "/usr/bin/uv", "PATH": f"{installed}:/usr/bin"}, started) == started
+    assert (
+        invocation.detect_invocation({"UV": "/usr/bin/uv", "PATH": f"{installed}:/usr/bin"}, started)
+        == started
+    )
 
 
 def test_every_command_in_a_sentence_is_named_so(run: Run, capfd: pytest.CaptureFixture[str]) -> None:
     sentence = (
         'aurora-lab did not: `aurora-lab start`, eval "$(aurora-lab env)", `aurora-lab`; /x/aurora-lab env'
     )
-    assert typed.with_program(sentence, "uv run aurora-lab") == (
+    assert invocation.replace_program_name(sentence, "uv run aurora-lab") == (
         'aurora-lab did not: `uv run aurora-lab start`, eval "$(uv run aurora-lab env)", `uv run aurora-lab`; '
         "/x/aurora-lab env"
     )
@@ -99,7 +111,7 @@ def test_completion_keeps_its_name(
     monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(
-        typed, "program", lambda *_: pytest.fail("a shell completes a program, not a sentence")
+        invocation, "detect_invocation", lambda *_: pytest.fail("a shell completes a program, not a sentence")
     )
     os.environ["_AURORA_LAB_COMPLETE"] = "bash_source"
     with pytest.raises(SystemExit):

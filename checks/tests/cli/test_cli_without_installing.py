@@ -17,7 +17,7 @@ from docker.types import Mount
 
 from aurora_lab.emulator.runtime import container_engine
 from aurora_lab.emulator.runtime.image import ensure_image
-from aurora_lab.grader.confinement import visible_paths
+from aurora_lab.grader.sandbox.base import visible_paths
 from support.jupyter_session import SECONDS, Lab, run_in_kernel
 from support.stand_in_region import Run
 from support.waiting import eventually

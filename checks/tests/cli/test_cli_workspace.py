@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from aurora_lab.cli.failure import CommandError
+from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.learning.workspace import Workspace, default_workspace, find_lesson, list_lessons
 
 LESSON = "05_hands_on_psql.ipynb"
@@ -38,7 +38,7 @@ def test_lessons_are_copied_where_there_are_none(workspace: Path, course: Path) 
 def test_nothing_happens_where_nothing_changed(mine: Workspace, course: Path) -> None:
     before = (mine.folder / LESSON).stat().st_mtime_ns
     report = mine.refresh(course)
-    assert (report.copied, report.refreshed, report.beside) == ([], [], [])
+    assert (report.copied, report.refreshed, report.conflicts) == ([], [], [])
     assert (mine.folder / LESSON).stat().st_mtime_ns == before
 
 
@@ -66,12 +66,12 @@ def test_a_notebook_that_was_only_opened_counts_as_untouched(mine: Workspace, co
 
 def test_a_touched_lesson_gets_the_new_version_beside_it_once(mine: Workspace, course: Path) -> None:
     (mine.folder / LESSON).write_text("my work")
-    assert mine.refresh(course).beside == []
+    assert mine.refresh(course).conflicts == []
     (course / LESSON).write_text("second version")
-    assert mine.refresh(course).beside == [(LESSON, "05_hands_on_psql.updated.ipynb")]
-    assert mine.refresh(course).beside == []
+    assert mine.refresh(course).conflicts == [(LESSON, "05_hands_on_psql.updated.ipynb")]
+    assert mine.refresh(course).conflicts == []
     (course / LESSON).write_text("third version")
-    assert mine.refresh(course).beside == [(LESSON, "05_hands_on_psql.updated-2.ipynb")]
+    assert mine.refresh(course).conflicts == [(LESSON, "05_hands_on_psql.updated-2.ipynb")]
     assert (mine.folder / LESSON).read_text() == "my work"
     assert (mine.folder / "05_hands_on_psql.updated.ipynb").read_text() == "second version"
 
@@ -81,17 +81,17 @@ def test_a_file_of_the_learners_own_with_a_lessons_name_is_left_alone(workspace:
     (workspace / LESSON).write_text("mine from the start")
     report = Workspace(workspace).refresh(course)
     assert (workspace / LESSON).read_text() == "mine from the start"
-    assert report.beside == [(LESSON, "05_hands_on_psql.updated.ipynb")]
+    assert report.conflicts == [(LESSON, "05_hands_on_psql.updated.ipynb")]
 
 
 @pytest.mark.parametrize("damage", ["", "\0" * 40, "{", "[]", '{"files": 3}', '{"files": {"a": 1}}'])
 def test_a_damaged_manifest_costs_no_work(mine: Workspace, course: Path, damage: str) -> None:
     (mine.folder / LESSON).write_text("my work")
-    mine.manifest.write_text(damage)
+    mine.manifest_path.write_text(damage)
     (course / LESSON).write_text("second version")
     mine.refresh(course)
     assert (mine.folder / LESSON).read_text() == "my work"
-    assert json.loads(mine.manifest.read_text())["files"]
+    assert json.loads(mine.manifest_path.read_text())["files"]
 
 
 def test_a_link_or_a_folder_in_a_lessons_place_is_left_alone(mine: Workspace, course: Path) -> None:
@@ -112,9 +112,9 @@ def test_a_link_or_a_folder_in_a_lessons_place_is_left_alone(mine: Workspace, co
 def test_reset_keeps_a_dated_backup(mine: Workspace, course: Path) -> None:
     lesson = find_lesson(course, "05")
     (mine.folder / LESSON).write_text("my work")
-    first = mine.reset(lesson, NOW)
+    first = mine.reset_lesson(lesson, NOW)
     (mine.folder / LESSON).write_text("my second try")
-    second = mine.reset(lesson, NOW)
+    second = mine.reset_lesson(lesson, NOW)
     assert first == mine.folder / "backups" / "05_hands_on_psql.2026-03-04-050607.ipynb"
     assert first.read_text() == "my work"
     assert second is not None
@@ -126,7 +126,7 @@ def test_reset_keeps_a_dated_backup(mine: Workspace, course: Path) -> None:
 
 
 def test_reset_of_a_lesson_that_is_not_there_makes_it(workspace: Path, course: Path) -> None:
-    assert Workspace(workspace).reset(find_lesson(course, "7"), NOW) is None
+    assert Workspace(workspace).reset_lesson(find_lesson(course, "7"), NOW) is None
     assert (workspace / "07_auto_scaling.ipynb").exists()
 
 
@@ -190,12 +190,12 @@ def test_what_a_learner_wrote_is_never_lost(story: list[tuple[str, str]]) -> Non
                 target.unlink(missing_ok=True)
                 continue
             elif what == "forget":
-                mine.manifest.unlink(missing_ok=True)
+                mine.manifest_path.unlink(missing_ok=True)
             elif what == "refresh":
                 mine.refresh(course)
                 assert target.exists()
             else:
-                mine.reset(find_lesson(course, "05"), NOW)
+                mine.reset_lesson(find_lesson(course, "05"), NOW)
                 assert target.read_text() == (course / LESSON).read_text()
             if what in ("course", "refresh", "forget") and written.startswith("my"):
                 assert target.read_text() == written

@@ -10,7 +10,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from aurora_lab.cli.torture.nemesis import cut_power
+from aurora_lab.cli.torture.power_failure import simulate_power_failure
 from aurora_lab.emulator.dataplane import power_cut, wal_archiver
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES, NoReadQuorumError
 from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
@@ -29,7 +29,7 @@ def lose_power(cluster: SmallCluster, seed: int) -> None:
         cluster.plane.kill(instance.resource_id)
     cluster.plane.nodes.stop()
     cluster.plane.close()
-    assert cut_power(cluster.folder, random.Random(seed)) > 100
+    assert simulate_power_failure(cluster.folder, random.Random(seed)) > 100
     cluster.plane = cluster.new_plane()
 
 
@@ -176,7 +176,7 @@ def test_what_was_flushed_is_whole_under_any_name(tmp_path: Path) -> None:
     (instance / "pg_control").hardlink_to(flushed)
     (instance / "own").write_text("torn")
     for seed in range(20):
-        cut_power(tmp_path, random.Random(seed))
+        simulate_power_failure(tmp_path, random.Random(seed))
     assert flushed.read_text() == "whole"
     assert not (instance / "own").exists()
 

@@ -163,7 +163,7 @@ def test_a_checkpoint_of_the_class_is_in_each_learners_own_folder(
         return subprocess.CompletedProcess(command, 0, "", "")
 
     monkeypatch.setenv("AURORA_LAB_WORKSPACE", str(learners / "teacher" / "notebooks"))
-    monkeypatch.setattr("aurora_lab.cli.teaching.classing.subprocess.run", run)
+    monkeypatch.setattr("aurora_lab.cli.teaching.classroom.subprocess.run", run)
     done = CliRunner().invoke(main, ["class", str(learners), "--checkpoint", "05.4", "--yes"])
     assert done.exit_code == 0, done.output
     assert {env["HOME"] for env in asked} == {str(learners / name) for name in ("ann", "bo", "cy")}

@@ -14,15 +14,15 @@ import click.testing
 import pytest
 
 from aurora_lab.cli.authoring.build import (
-    build,
-    build_lesson,
-    build_solution,
-    scrub,
-    unsolved,
-    without_outputs,
+    build_learner_notebook,
+    build_lesson_files,
+    build_solved_notebook,
+    find_failed_checks,
+    scrub_paths,
+    strip_outputs,
 )
-from aurora_lab.cli.authoring.handout import instructor_notes
-from aurora_lab.cli.authoring.lint import lint
+from aurora_lab.cli.authoring.lint import lint_lesson
+from aurora_lab.cli.authoring.notes import format_instructor_notes
 from aurora_lab.cli.main import main
 from aurora_lab.course import notebooks
 from aurora_lab.course.cards import Card, Status
@@ -46,7 +46,7 @@ def authored(request: pytest.FixtureRequest, places: CoursePaths) -> tuple[Lesso
 
 @pytest.mark.parametrize("number", NUMBERS)
 def test_the_built_notebooks_are_what_their_source_gives(places: CoursePaths, number: str) -> None:
-    assert build(places, number, check=True) == []
+    assert build_lesson_files(places, number, check=True) == []
 
 
 def test_drift_is_found(places: CoursePaths, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -77,7 +77,7 @@ def test_a_lesson_holds_no_solution_and_no_output_but_the_references(
     authored: tuple[LessonSource, Lesson],
 ) -> None:
     source, lesson = authored
-    built = build_lesson(source, lesson)
+    built = build_learner_notebook(source, lesson)
     text = notebooks.dumps(built)
     assert "SOLUTION" not in text
     for cell in source.cells:
@@ -106,10 +106,10 @@ def test_a_reference_is_what_the_check_says_when_it_is_solved(places: CoursePath
 
 def test_an_exercise_that_its_solution_does_not_solve_is_named(places: CoursePaths) -> None:
     solved = notebooks.read(places.source_path("00").with_suffix(".ipynb"))
-    assert unsolved(solved) == []
+    assert find_failed_checks(solved) == []
     check = next(cell for cell in solved.cells if notebooks.cell_mark(cell).get("role") == "check")
     check.outputs = [notebooks.new_output(Card(Status.FAIL, "00.1 Give an answer: not yet").mime_bundle())]
-    (fault,) = unsolved(solved)
+    (fault,) = find_failed_checks(solved)
     assert fault == "The solution doesn't solve 00.1:\n✗ 00.1 Give an answer: not yet"
 
 
@@ -125,14 +125,16 @@ def _solution_lines(cell: SourceCell) -> list[str]:
 
 
 def test_two_builds_give_the_same_text(authored: tuple[LessonSource, Lesson]) -> None:
-    assert notebooks.dumps(build_lesson(*authored)) == notebooks.dumps(build_lesson(*authored))
+    assert notebooks.dumps(build_learner_notebook(*authored)) == notebooks.dumps(
+        build_learner_notebook(*authored)
+    )
 
 
 @pytest.mark.ci("nbgrader's own view of the lessons", unless=("aurora_lab/course/", "solutions/"))
 def test_both_notebooks_are_valid_for_nbgrader(authored: tuple[LessonSource, Lesson]) -> None:
     from nbgrader.nbgraderformat import reads as nbgrader_reads
 
-    for made in (build_lesson(*authored), build_solution(*authored)):
+    for made in (build_learner_notebook(*authored), build_solved_notebook(*authored)):
         nbgrader_reads(notebooks.dumps(made), as_version=4)
         marks = [cell.metadata.nbgrader for cell in made.cells if "nbgrader" in cell.metadata]
         graded = [mark for mark in marks if mark["grade"]]
@@ -141,7 +143,7 @@ def test_both_notebooks_are_valid_for_nbgrader(authored: tuple[LessonSource, Les
 
 
 def test_every_lesson_has_what_it_must(authored: tuple[LessonSource, Lesson]) -> None:
-    assert lint(*authored) == []
+    assert lint_lesson(*authored) == []
 
 
 Spoil = Callable[[LessonSource], LessonSource]
@@ -231,7 +233,7 @@ def _uncited(source: LessonSource) -> LessonSource:
 )
 def test_a_lesson_that_lacks_something_is_named(places: CoursePaths, spoil: Spoil, why: str) -> None:
     source, lesson = source_of("05"), load_lesson(places.checks_path("05"))
-    assert any(why in fault for fault in lint(spoil(source), lesson))
+    assert any(why in fault for fault in lint_lesson(spoil(source), lesson))
 
 
 def test_notes_for_instructors_are_not_for_learners(places: CoursePaths, tmp_path: Path) -> None:
@@ -241,10 +243,10 @@ def test_notes_for_instructors_are_not_for_learners(places: CoursePaths, tmp_pat
     (tmp_path / "pictures").symlink_to(places.solutions / "pictures")
     path.write_text(text.replace("# %%\nimport os", f"{note}\n\n# %%\nimport os"))
     source, lesson = read_source(path), load_lesson(places.checks_path("05"))
-    assert lint(source, lesson) == []
-    assert "Say this loudly" not in notebooks.dumps(build_lesson(source, lesson))
-    assert "Say this loudly" in notebooks.dumps(build_solution(source, lesson))
-    assert "Say this loudly" in instructor_notes(source, lesson)
+    assert lint_lesson(source, lesson) == []
+    assert "Say this loudly" not in notebooks.dumps(build_learner_notebook(source, lesson))
+    assert "Say this loudly" in notebooks.dumps(build_solved_notebook(source, lesson))
+    assert "Say this loudly" in format_instructor_notes(source, lesson)
 
 
 @pytest.mark.parametrize("number", NUMBERS)
@@ -252,7 +254,7 @@ def test_each_prediction_has_its_question_and_what_to_make_of_it_in_class(
     places: CoursePaths, number: str
 ) -> None:
     source, lesson = source_of(number), load_lesson(places.checks_path(number))
-    notes = instructor_notes(source, lesson)
+    notes = format_instructor_notes(source, lesson)
     predictions = {name: item.prediction for name, item in lesson.exercises.items() if item.prediction}
     for name, prediction in predictions.items():
         part = notes.split(f"## {name} ")[1].split("\n## ")[0]
@@ -295,13 +297,13 @@ def test_an_exercise_that_lacks_something_is_named(
     if "hints" in changed:
         changed = {"hints": [hint(source) if callable(hint) else hint for hint in changed["hints"]]}
     poor = dataclasses.replace(lesson["05.2"], **changed)
-    assert f"exercise 05.2: {why}" in lint(source, Lesson("05", {**lesson.exercises, "05.2": poor}))
+    assert f"exercise 05.2: {why}" in lint_lesson(source, Lesson("05", {**lesson.exercises, "05.2": poor}))
 
 
 def test_a_lesson_with_few_exercises_is_named(places: CoursePaths) -> None:
     source, lesson = source_of("05"), load_lesson(places.checks_path("05"))
     few = Lesson("05", dict(list(lesson.exercises.items())[:5]))
-    assert "05_hands_on_psql.py: 5 exercises, at least 6." in lint(source, few)
+    assert "05_hands_on_psql.py: 5 exercises, at least 6." in lint_lesson(source, few)
 
 
 def test_folders_of_a_machine_are_taken_out_of_outputs() -> None:
@@ -312,7 +314,7 @@ def test_folders_of_a_machine_are_taken_out_of_outputs() -> None:
     ]
     cell.metadata["execution"] = {"iopub.status.busy": "now"}
     made.cells = [cell]
-    scrub(made, {"/tmp/a b/home": "HOME"})
+    scrub_paths(made, {"/tmp/a b/home": "HOME"})
     assert made.cells[0].outputs[0].text == "in HOME/x"
     assert "execution" not in made.cells[0].metadata
 
@@ -325,4 +327,4 @@ def test_outputs_are_not_drift() -> None:
         notebooks.from_dict({"output_type": "stream", "name": "stdout", "text": "12:00"})
     ]
     made.cells[0].execution_count = 3
-    assert without_outputs(notebooks.dumps(made)) == without_outputs(bare)
+    assert strip_outputs(notebooks.dumps(made)) == strip_outputs(bare)

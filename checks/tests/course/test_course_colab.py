@@ -15,12 +15,12 @@ import pytest
 from IPython.core import inputtransformer2 as rules
 
 from aurora_lab.cli.authoring.build import (
-    INSTALL_ID,
-    build,
-    build_lesson,
-    for_colab,
-    keep_outputs,
-    repository,
+    COLAB_INSTALL_ID,
+    add_colab_cells,
+    build_learner_notebook,
+    build_lesson_files,
+    read_repository_url,
+    reuse_outputs,
 )
 from aurora_lab.course import notebooks
 from aurora_lab.course.exercises import load_lesson
@@ -88,10 +88,10 @@ def test_an_ipython_that_reads_captures_is_left_alone() -> None:
 
 
 def test_the_first_cell_installs_there_and_does_nothing_elsewhere(monkeypatch: pytest.MonkeyPatch) -> None:
-    source = for_colab(read_source(PLACES.source_path("05")), ADDRESS)
-    cells = build_lesson(source, load_lesson(PLACES.checks_path("05"))).cells
+    source = add_colab_cells(read_source(PLACES.source_path("05")), ADDRESS)
+    cells = build_learner_notebook(source, load_lesson(PLACES.checks_path("05"))).cells
     first = next(cell for cell in cells if cell.cell_type == "code")
-    assert first.id == INSTALL_ID
+    assert first.id == COLAB_INSTALL_ID
     ran: list[tuple[str, str]] = []
 
     class Magics:
@@ -122,9 +122,9 @@ def test_the_first_cell_installs_there_and_does_nothing_elsewhere(monkeypatch: p
     ],
 )
 def test_the_address_stands_in_one_place(tmp_path: Path, urls: str, expected: str) -> None:
-    assert repository(tmp_path) == ""
+    assert read_repository_url(tmp_path) == ""
     (tmp_path / "pyproject.toml").write_text(f'[project]\nname = "x"\n[project.urls]\n{urls}\n')
-    assert repository(tmp_path) == expected
+    assert read_repository_url(tmp_path) == expected
 
 
 def test_a_new_address_needs_no_new_execution(tmp_path: Path) -> None:
@@ -133,15 +133,15 @@ def test_a_new_address_needs_no_new_execution(tmp_path: Path) -> None:
     solved = places.source_path("05").with_suffix(".ipynb")
 
     def outputs() -> list[Any]:
-        return [cell.get("outputs") for cell in notebooks.read(solved).cells if cell.id != INSTALL_ID]
+        return [cell.get("outputs") for cell in notebooks.read(solved).cells if cell.id != COLAB_INSTALL_ID]
 
     before = [found for found in outputs() if found]
-    assert build(places, "05", check=False, keep=True) == []
+    assert build_lesson_files(places, "05", check=False, keep=True) == []
     assert [found for found in outputs() if found] == before
-    assert build(places, "05", check=True) == []
+    assert build_lesson_files(places, "05", check=True) == []
     changed = notebooks.read(solved)
     next(cell for cell in changed.cells if cell.id == "answer-05-1").source += "\n1"
-    assert not keep_outputs(changed, solved), "code that has changed is executed"
+    assert not reuse_outputs(changed, solved), "code that has changed is executed"
 
 
 def test_the_live_map_says_there_how_it_is_shown() -> None:

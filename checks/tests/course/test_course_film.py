@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 from xml.etree import ElementTree
 
-from aurora_lab.cli.authoring import film
+from aurora_lab.cli.authoring import animation
 from aurora_lab.course.places import find_places
 
 PLACES = find_places()
@@ -21,19 +21,19 @@ def frames(picture: str) -> list[str]:
 
 
 def test_it_shows_who_takes_over_and_then_the_card() -> None:
-    first, *_, last = frames(film.film(PLACES))
+    first, *_, last = frames(animation.render_animation(PLACES))
     writer = re.search(r"writer endpoint → (\S+)", first)
     heir = re.search(r"writer endpoint → (\S+)", last)
     assert writer is not None
     assert heir is not None
     assert writer[1] != heir[1]
     assert "passed" not in first
-    assert f"{film.EXERCISE} " in last
+    assert f"{animation.EXERCISE} " in last
     assert f"{heir[1]} " in last.partition("took over")[0]
 
 
 def test_the_readme_has_one_that_loads_fast() -> None:
-    file = PLACES.lessons / film.FILE
+    file = PLACES.lessons / animation.OUTPUT_FILE
     assert f"({file.relative_to(PLACES.lessons.parent)})" in Path(
         PLACES.lessons.parent, "README.md"
     ).read_text(encoding="utf-8")

@@ -18,7 +18,7 @@ from aurora_lab.course.lesson_record import LessonRecord
 from aurora_lab.course.places import COURSE_ENV_VAR, CoursePaths, first_unfinished_lesson, read_catalog
 from aurora_lab.course.progress import ProgressLog
 from aurora_lab.emulator.client.environment import activation_change, program_folders
-from aurora_lab.grader.grade import Options, grade
+from aurora_lab.grader.grade import GradeOptions, grade_notebook
 from aurora_lab.grader.items import BY_CHECKPOINT
 from support.local_region import LocalRegion, local_region
 from support.running import ran
@@ -145,8 +145,9 @@ def test_it_is_in_the_list_and_opened_first(course: CoursePaths) -> None:
 
 
 def test_it_is_graded(course: CoursePaths) -> None:
-    found = grade(
-        course.source_path("98").with_suffix(".ipynb"), Options(prove=True, runtime="embedded", scale=50.0)
+    found = grade_notebook(
+        course.source_path("98").with_suffix(".ipynb"),
+        GradeOptions(prove=True, runtime="embedded", scale=50.0),
     )
     solved = [result for result in found if result.kind == "exercise"]
     assert [result.passed for result in solved] == [True] * 6
@@ -165,7 +166,7 @@ def test_its_cells_may_take_longer_than_usual(course: CoursePaths, tmp_path: Pat
     answer.source += "\nimport time\ntime.sleep(3)"
     slow.write_text(notebooks.dumps(notebook))
     checks.write_text(more)
-    found = grade(slow, Options(runtime="embedded", scale=50.0, cell_seconds=2.0))
+    found = grade_notebook(slow, GradeOptions(runtime="embedded", scale=50.0, cell_timeout_seconds=2.0))
     checks.write_text(CHECKS)
     assert [result.passed for result in found] == [True] * 6
 
@@ -245,7 +246,7 @@ def test_a_checkpoint_of_an_exercise_takes_nothing_from_anybody(
     assert [name for name, each in seen.attempts.items() if each.passed] == ["98.1"]
     assert not any(each.prediction for each in seen.attempts.values())
     assert list(ProgressLog(real.home).solved_exercises()) == ["98.1"]
-    graded = grade(path, Options(runtime="embedded", scale=50.0, until="98.4"))
+    graded = grade_notebook(path, GradeOptions(runtime="embedded", scale=50.0, until="98.4"))
     assert [(each.passed, each.name) for each in graded] == [
         (True, ""),
         (True, ""),

@@ -10,7 +10,7 @@ import pytest
 from aurora_lab.course import notebooks
 from aurora_lab.course.answers import CodeCell, ExerciseBlock, changed_given_cells, merge_answers
 from aurora_lab.course.places import find_places
-from aurora_lab.grader.borrowed import borrow
+from aurora_lab.grader.missing_definitions import add_missing_definitions
 
 
 def cell(role: str, exercise: str, source: str, name: str = "") -> Any:
@@ -143,7 +143,7 @@ def with_cells(number: str, added: dict[str, list[str]]) -> tuple[Any, Any]:
 
 def blocks_of(theirs: Any, handed_out: Any) -> dict[str, ExerciseBlock]:
     blocks = merge_answers(theirs, handed_out)
-    borrow(blocks, [item.source for item in theirs.cells if item.cell_type == "code"])
+    add_missing_definitions(blocks, [item.source for item in theirs.cells if item.cell_type == "code"])
     return {block.exercise: block for block in blocks}
 
 

@@ -12,8 +12,8 @@ from random import Random
 import pytest
 from click.testing import CliRunner
 
-from aurora_lab.cli.learning.progressing import review_command
-from aurora_lab.cli.learning.resetting import reset_lesson
+from aurora_lab.cli.learning.reset import reset_lesson
+from aurora_lab.cli.learning.review import review_command
 from aurora_lab.cli.learning.workspace import Workspace, find_lesson
 from aurora_lab.course import home_page, notebooks
 from aurora_lab.course.cards import Card

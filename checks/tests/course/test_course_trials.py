@@ -24,7 +24,7 @@ from aurora_lab.course.scenarios.all import ExperimentCluster
 from aurora_lab.course.scenarios.drill_runner import NotebookCluster, run_cell_drill
 from aurora_lab.course.scenarios.replays import replay_trial
 from aurora_lab.testing.cluster import Login
-from aurora_lab.testing.cut_relay import UNSENT, UNTOLD
+from aurora_lab.testing.cut_relay import REQUEST_LOST, RESPONSE_LOST
 from support import further
 from support.lesson_sources import source_of
 from support.local_region import MASTER, PASSWORD, LocalRegion, local_region
@@ -33,7 +33,7 @@ LEDGER = "select count(*) from ledger where customer = 'trial ' || %s"
 REPORTS = "select count(*) from report where number = -%s"
 KEYED = "insert into ledger values (%s, %s, %s) on conflict do nothing"
 SKIP = "on conflict do nothing"
-CAUSES = {1: UNTOLD, 2: UNSENT}
+CAUSES = {1: RESPONSE_LOST, 2: REQUEST_LOST}
 SUMMARIES = {1: "an answer got lost", 2: "a connection broke"}
 ONCE = f'sent("{KEYED}", key, customer, cents)'
 

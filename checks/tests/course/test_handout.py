@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.cli.authoring.handout import hand_out
+from aurora_lab.cli.authoring.handout import write_handout
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.lesson_source import find_solution
 from aurora_lab.course.places import COURSE_ENV_VAR, CourseError, CoursePaths, find_places
@@ -21,7 +21,7 @@ PLACES = find_places()
 @pytest.fixture(scope="module")
 def handed_out(tmp_path_factory: pytest.TempPathFactory) -> CoursePaths:
     folder = tmp_path_factory.mktemp("class") / "course"
-    hand_out(PLACES, folder)
+    write_handout(PLACES, folder)
     return CoursePaths(folder)
 
 
@@ -87,4 +87,4 @@ def test_it_starts_and_says_what_it_lacks(handed_out: CoursePaths) -> None:
 def test_a_folder_that_holds_something_is_left_alone(tmp_path: Path) -> None:
     (tmp_path / "mine").write_text("")
     with pytest.raises(CourseError, match="is not empty"):
-        hand_out(PLACES, tmp_path)
+        write_handout(PLACES, tmp_path)

@@ -10,7 +10,7 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from aurora_lab.cli.authoring.build import build_solution
+from aurora_lab.cli.authoring.build import build_solved_notebook
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.verdicts import run_check
@@ -418,7 +418,7 @@ def test_the_storm_spares_the_new_writer_until_a_report_that_pauses_has_reached_
         "errors": {},
         "COUNT": "",
     }
-    cells = build_solution(source_of("13"), LESSON).cells
+    cells = build_solved_notebook(source_of("13"), LESSON).cells
     exec(next(cell.source for cell in cells if "def storm" in cell.source), names)
     names["storm"](None)
     assert pause <= strikes[1] - strikes[0] < pause + 1

@@ -10,7 +10,7 @@ import nbformat
 import pytest
 from IPython.core.inputtransformer2 import TransformerManager
 
-from aurora_lab.cli.authoring.build import build_solution, execute, unsolved
+from aurora_lab.cli.authoring.build import build_solved_notebook, execute_notebook, find_failed_checks
 from aurora_lab.course import notebooks
 from aurora_lab.course.answers import read_stored_output
 from aurora_lab.course.exercises import Mistake, load_lesson
@@ -19,11 +19,11 @@ from aurora_lab.course.scenarios.mysql_helpers import MYSQL_OPTIONAL_MESSAGE, MY
 from aurora_lab.course.standalone_exercise import build_standalone_exercise
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.mysql.binaries import BIN_VARIABLE
-from aurora_lab.grader import guest
+from aurora_lab.grader import submission_environment
+from aurora_lab.grader.batch import grade_notebooks
 from aurora_lab.grader.fresh_region import fresh_region
-from aurora_lab.grader.grade import Options
-from aurora_lab.grader.many import grade_class
-from aurora_lab.testing.by_address import by_address
+from aurora_lab.grader.grade import GradeOptions
+from aurora_lab.testing.mysql_by_address import replace_hosts_with_addresses
 from support import further
 from support.lesson_sources import skip_without_mysql, source_of
 
@@ -90,7 +90,7 @@ for name in school.instances():
 def printed(notebook: Any) -> str:
     """What a notebook's cells print on a new region. None of them fails."""
     with fresh_region(runtime="embedded") as region:
-        execute(notebook, region.environment(), region.workspace)
+        execute_notebook(notebook, region.environment(), region.workspace)
     return "\n".join(read_stored_output(cell) for cell in notebook.cells if cell.cell_type == "code")
 
 
@@ -99,7 +99,7 @@ def printed(notebook: Any) -> str:
 def test_the_lesson_shows_what_it_says() -> None:
     """With right answers that are not the solution's."""
     skip_without_mysql("18")
-    notebook = build_solution(source_of("18"), LESSON)
+    notebook = build_solved_notebook(source_of("18"), LESSON)
     solutions = {}
     for cell in notebook.cells:
         if notebooks.cell_mark(cell).get("role") == "answer":
@@ -125,7 +125,7 @@ def test_the_lesson_shows_what_it_says() -> None:
         notebooks.new_code_cell(each, f"again-{n}") for n, each in enumerate(again)
     ]
     text = printed(notebook)
-    assert unsolved(notebook) == []
+    assert find_failed_checks(notebook) == []
     for shown in (
         "can't sign in with the password",
         *(r"ERROR 3159", r"ERROR 1227 \S+ at line 1:", "MEMORY is disabled"),
@@ -144,7 +144,7 @@ def test_the_lesson_shows_what_it_says() -> None:
 @further.slow("checks/lesson_18/", "aurora_lab/course/scenarios/")
 def test_without_mysql_the_first_cell_says_what_is_missing(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(BIN_VARIABLE, "/nowhere")
-    notebook = build_solution(source_of("18"), LESSON)
+    notebook = build_solved_notebook(source_of("18"), LESSON)
     notebook.cells = [next(cell for cell in notebook.cells if cell.cell_type == "code")]
     notebook.cells.append(notebooks.new_code_cell("mysql = lab.mysql()", "lesson-13-of-an-earlier-release"))
     needed, optional = filter(None, printed(notebook).splitlines())
@@ -156,17 +156,19 @@ def test_without_mysql_the_first_cell_says_what_is_missing(monkeypatch: pytest.M
 @pytest.mark.ci("a grader without MySQL")
 def test_without_mysql_a_submission_is_not_graded(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(BIN_VARIABLE, "/nowhere")
-    (graded,) = grade_class([PLACES.source_path("18").with_suffix(".ipynb")], Options(runtime="embedded"), 1)
+    (graded,) = grade_notebooks(
+        [PLACES.source_path("18").with_suffix(".ipynb")], GradeOptions(runtime="embedded"), 1
+    )
     assert not graded.results
     assert BIN_VARIABLE in graded.trouble
 
 
 def test_a_grader_says_when_another_program_has_mysqls_port(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(guest, "is_port_free", lambda _host, _port: False)
+    monkeypatch.setattr(submission_environment, "is_port_free", lambda _host, _port: False)
     region: Any = SimpleNamespace(info=SimpleNamespace(address="127.0.0.1"))
     sandbox: Any = SimpleNamespace(own_network=True)
     with pytest.raises(RuntimeUnavailableError, match=r"needs port 3306 of 127\.0\.0\.1"):
-        guest.Guest(region, sandbox, LESSON)
+        submission_environment.SubmissionEnvironment(region, sandbox, LESSON)
 
 
 def test_an_exercise_that_is_opened_alone_gets_mysql_first() -> None:
@@ -190,7 +192,7 @@ def test_no_other_lesson_needs_mysql() -> None:
     ],
 )
 def test_a_graded_client_gets_the_address(typed: str, passed_on: str) -> None:
-    assert by_address(typed.split(), {"a.example": "127.1.2.3"}) == passed_on.split()
+    assert replace_hosts_with_addresses(typed.split(), {"a.example": "127.1.2.3"}) == passed_on.split()
 
 
 def school(exam: list[tuple[Any, ...]]) -> Any:

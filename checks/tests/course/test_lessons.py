@@ -15,8 +15,8 @@ import pytest
 
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
-from aurora_lab.grader.forked import Shared, sharing
-from aurora_lab.grader.grade import GradeError, Options, Result, grade
+from aurora_lab.grader.forked import SharedResources, sharing
+from aurora_lab.grader.grade import GradeError, GradeOptions, Result, grade_notebook
 from support.changes import changed_lessons
 from support.lesson_sources import skip_without_mysql
 from support.local_region import eventually
@@ -94,14 +94,14 @@ def once(run: Proof) -> Proof:
 
 
 @pytest.fixture(scope="session")
-def loaded() -> Iterator[Shared]:
+def loaded() -> Iterator[SharedResources]:
     """Kernels, regions and AWS CLIs that start quickly: a proof has hundreds of calls."""
     with sharing("embedded") as found:
         yield found
 
 
 @pytest.fixture(scope="session")
-def proof(request: pytest.FixtureRequest, loaded: Shared) -> Proof:
+def proof(request: pytest.FixtureRequest, loaded: SharedResources) -> Proof:
     """The solved notebook; before each solution the untouched and every wrong answer, if a test asks for them."""
     items = [item for item in request.session.items if isinstance(item, pytest.Function)]
     proved = {item.callspec.params["lesson"] for item in items if item.obj in ANSWERS}
@@ -109,14 +109,14 @@ def proof(request: pytest.FixtureRequest, loaded: Shared) -> Proof:
 
     @once
     def prove(number: str) -> dict[str, Result]:
-        found = grade(
+        found = grade_notebook(
             SOLVED[number],
-            Options(
+            GradeOptions(
                 prove=number in proved,
-                wrong_answers=number in tried,
+                try_wrong_answers=number in tried,
                 runtime="embedded",
                 scale=SCALE,
-                cell_seconds=CELL_SECONDS,
+                cell_timeout_seconds=CELL_SECONDS,
                 shared=loaded,
             ),
         )
@@ -126,12 +126,12 @@ def proof(request: pytest.FixtureRequest, loaded: Shared) -> Proof:
 
 
 @pytest.fixture(scope="session")
-def untouched(loaded: Shared) -> Proof:
+def untouched(loaded: SharedResources) -> Proof:
     @once
     def try_it(number: str) -> dict[str, Result]:
-        found = grade(
+        found = grade_notebook(
             PLACES.notebook_path(number),
-            Options(runtime="embedded", scale=SCALE, cell_seconds=CELL_SECONDS, shared=loaded),
+            GradeOptions(runtime="embedded", scale=SCALE, cell_timeout_seconds=CELL_SECONDS, shared=loaded),
         )
         return {result.exercise: result for result in found}
 
@@ -145,7 +145,9 @@ def on_containers(no_engine: str | None) -> Proof:
 
     @once
     def try_it(number: str) -> dict[str, Result]:
-        found = grade(SOLVED[number], Options(runtime="containers", scale=SCALE, cell_seconds=CELL_SECONDS))
+        found = grade_notebook(
+            SOLVED[number], GradeOptions(runtime="containers", scale=SCALE, cell_timeout_seconds=CELL_SECONDS)
+        )
         return {result.exercise: result for result in found}
 
     return try_it
@@ -201,7 +203,9 @@ def test_grading_that_takes_too_long_leaves_nothing_running(
 ) -> None:
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     with pytest.raises(GradeError, match=r"(?s)not done after.*session starts"):
-        grade(SOLVED[LONGEST], Options(prove=True, runtime="embedded", scale=SCALE, seconds=20.0))
+        grade_notebook(
+            SOLVED[LONGEST], GradeOptions(prove=True, runtime="embedded", scale=SCALE, timeout_seconds=20.0)
+        )
     # The kernel ends by itself when it finds its parent gone.
     eventually(lambda: not _running(str(tmp_path)), "no process of the grading runs", seconds=120)
 

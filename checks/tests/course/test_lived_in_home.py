@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.cli.authoring.build import unsolved
+from aurora_lab.cli.authoring.build import find_failed_checks
 from aurora_lab.course import notebooks
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
@@ -55,7 +55,7 @@ def nbconvert(home: LivedInHome, path: Path, *options: str) -> notebooks.Noteboo
 
 @pytest.mark.parametrize("lesson", LESSONS)
 def test_solved_lesson_is_green_in_the_users_own_jupyter(home: LivedInHome, solved: Path) -> None:
-    assert unsolved(nbconvert(home, solved)) == []
+    assert find_failed_checks(nbconvert(home, solved)) == []
 
 
 @pytest.mark.parametrize("lesson", LESSONS)

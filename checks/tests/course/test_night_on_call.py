@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.cli.learning.shifting import Typed
+from aurora_lab.cli.learning.shift import NonBlockingLineReader
 from aurora_lab.course.shift import collateral_damage, runner
 from aurora_lab.course.shift.incidents import INCIDENTS_BY_NAME
 from aurora_lab.course.shift.planning import PlannedIncident
@@ -170,7 +170,7 @@ def test_somebody_elses_cluster_is_left_alone(shop: Shop) -> None:
 
 def test_lines_are_read_as_they_are_typed() -> None:
     mine, theirs = os.pipe()
-    typed = Typed(mine)
+    typed = NonBlockingLineReader(mine)
     assert typed() == []
     os.write(theirs, b"till lock\nrefunds")
     assert typed() == ["till lock"]

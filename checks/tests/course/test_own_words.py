@@ -11,7 +11,7 @@ import pytest
 from click.testing import CliRunner
 
 from aurora_lab.cli.main import main
-from aurora_lab.cli.teaching.building import handout_command
+from aurora_lab.cli.teaching.build import handout_command
 from aurora_lab.course import notebooks
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.own_words import (
@@ -25,7 +25,7 @@ from aurora_lab.course.own_words import (
     write_lesson_variant,
 )
 from aurora_lab.course.places import CoursePaths, find_places
-from aurora_lab.grader.grade import Options, grade_batch
+from aurora_lab.grader.grade import GradeOptions, grade_batch
 
 PLACES = find_places()
 LESSONS = lessons_with_variants(PLACES.checks)
@@ -130,7 +130,7 @@ def test_only_ones_own_answers_earn_points(lesson: str, tmp_path: Path) -> None:
         (tmp_path / str(number)).mkdir()
         copy = tmp_path / str(number) / submission_file_name(lesson, mine)
         copies.append(solved(lesson, key, tmp_path).rename(copy))
-    own, copied = grade_batch(copies, Options(runtime="embedded", seconds=600)).results
+    own, copied = grade_batch(copies, GradeOptions(runtime="embedded", timeout_seconds=600)).results
     assert [(item.item, item.seen) for item in own if not item.passed] == []
     # An answer without any of the words is the same for everybody, and a mistake before it costs it nothing.
     foreign = [theirs for ours, theirs in zip(own, copied, strict=True) if ours.answer != theirs.answer]

@@ -123,11 +123,11 @@ def slipped(tmp_path_factory: pytest.TempPathFactory) -> Tried:
         skip_without_mysql(number)
         file = tmp_path_factory.mktemp("slips") / "verdicts"
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(grading, "PLUGINS", (*grading.PLUGINS, slips.__name__))
+            patch.setattr(grading, "PYTEST_PLUGINS", (*grading.PYTEST_PLUGINS, slips.__name__))
             patch.setenv("PYTHONPATH", str(Path(slips.__file__).parents[1]))
             patch.setenv(slips.FILE, str(file))
-            options = grading.Options(runtime="embedded", scale=50.0, cell_seconds=90.0)
-            grading.grade(PLACES.source_path(number).with_suffix(".ipynb"), options)
+            options = grading.GradeOptions(runtime="embedded", scale=50.0, cell_timeout_seconds=90.0)
+            grading.grade_notebook(PLACES.source_path(number).with_suffix(".ipynb"), options)
         return [json.loads(line) for line in file.read_text().splitlines()]
 
     return run

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from aurora_lab.grader.forked import Shared, sharing
+from aurora_lab.grader.forked import SharedResources, sharing
 
 
 @pytest.fixture(scope="session")
@@ -17,7 +17,7 @@ def secret() -> tuple[str, str]:
 
 
 @pytest.fixture(scope="session")
-def shared(secret: tuple[str, str]) -> Iterator[Shared]:
+def shared(secret: tuple[str, str]) -> Iterator[SharedResources]:
     """A fork server and a template, made by a grader that has a secret."""
     name, value = secret
     os.environ[name] = value

@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.grader.submissions.counting import read_adjustments
-from aurora_lab.grader.submissions.people import Learners, Roster
+from aurora_lab.grader.submissions.adjustments import read_adjustments
+from aurora_lab.grader.submissions.learners import LearnerIndex
+from aurora_lab.grader.submissions.roster import Roster
 from support.graded_class import GradedClass
 
 HEADER = "learner,exercise,points,reason\n"
@@ -136,6 +137,6 @@ def test_a_file_without_names_of_columns_is_refused(taught: GradedClass) -> None
 def test_an_ambiguous_learner_is_asked_for(tmp_path: Path) -> None:
     (tmp_path / "a.csv").write_text(f"{HEADER}Ann Smith,00,5,x\n2,00,5,x\n")
     roster = Roster(["Name", "ID"], [["Ann Smith", "1"], ["Ann Smith", "2"]])
-    found = read_adjustments(tmp_path / "a.csv", Learners([], roster), lambda _lesson: {"00.1": 1})
-    assert [line.learner.row for line in found.lines if line.learner] == [1]
-    assert "Ann Smith may be Ann Smith (1) or Ann Smith (2). Write an id" in found.faults[0]
+    found = read_adjustments(tmp_path / "a.csv", LearnerIndex([], roster), lambda _lesson: {"00.1": 1})
+    assert [line.learner.row for line in found.entries if line.learner] == [1]
+    assert "Ann Smith may be Ann Smith (1) or Ann Smith (2). Write an id" in found.errors[0]

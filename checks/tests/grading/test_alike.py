@@ -18,8 +18,8 @@ from aurora_lab.course.answers import merge_answers
 from aurora_lab.course.lesson_source import strip_solution_markers
 from aurora_lab.course.places import find_places
 from aurora_lab.grader.report import Submission
-from aurora_lab.grader.submissions import alike as module
-from aurora_lab.grader.submissions.alike import alike
+from aurora_lab.grader.submissions import similarity as module
+from aurora_lab.grader.submissions.similarity import find_similar_submissions
 from support.graded_class import GradedClass, results
 
 PLACES = find_places()
@@ -52,7 +52,9 @@ def found(answers: Mapping[str, Answers], lesson: str = "05") -> list[str]:
             "", results=[replace(each, answer=theirs[each.exercise]) for each in results(lesson, 0)]
         )
 
-    return alike(lesson, [(name, handed_in(theirs)) for name, theirs in answers.items()], {})
+    return find_similar_submissions(
+        lesson, [(name, handed_in(theirs)) for name, theirs in answers.items()], {}
+    )
 
 
 @pytest.mark.parametrize("others", [0, 34])

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.grader.lessons import name_mismatch
-from aurora_lab.grader.submissions.kept import Grades
+from aurora_lab.grader.lesson_info import describe_name_mismatch
+from aurora_lab.grader.submissions.grade_store import GradeStore
 from support.graded_class import GradedClass
 
 
@@ -82,7 +82,7 @@ def test_file_named_for_another_lesson_is_reported_to_teacher_and_learner(taught
     ],
 )
 def test_names_that_claim_a_lesson(path: str, says: str) -> None:
-    sentence = name_mismatch(path, "00")
+    sentence = describe_name_mismatch(path, "00")
     assert says in sentence
     assert bool(sentence) == bool(says)
 
@@ -110,7 +110,7 @@ def test_learners_that_an_earlier_release_merged_are_separated(taught: GradedCla
     stored[1]["student"] = stored[2]["student"] = "late"
     (taught.folder / "grades" / "grades.json").write_text(json.dumps(stored))
     assert taught.grade().output.count("as before") == 3
-    found = {item.student: item.points for item in Grades(taught.folder / "grades").all()}
+    found = {item.student: item.points for item in GradeStore(taught.folder / "grades").all_submissions()}
     assert found == {"ann": 1, "kim": 2, "lee": 3}
 
 

@@ -15,9 +15,9 @@ from aurora_lab.course import notebooks
 from aurora_lab.course.answer_transcript import format_outputs
 from aurora_lab.course.exercises import Copied, Mistake
 from aurora_lab.course.places import find_places
-from aurora_lab.grader.copied import CopiedValues
-from aurora_lab.grader.grade import Options
-from aurora_lab.grader.many import grade_class
+from aurora_lab.grader.batch import grade_notebooks
+from aurora_lab.grader.copied_values import CopiedValueTranslator
+from aurora_lab.grader.grade import GradeOptions
 from support import further
 
 PLACES = find_places()
@@ -45,9 +45,9 @@ class Region:
 
 
 def here(source: str, *printed: tuple[str, str], copied: Copied | None = None) -> str:
-    values = CopiedValues()
+    values = CopiedValueTranslator()
     for there, ours in printed:
-        values.add(there, ours)
+        values.record_outputs(there, ours)
     return values.translate(source, Region(), copied)  # type: ignore[arg-type]
 
 
@@ -188,10 +188,12 @@ def by_time(seconds: int) -> Callable[[str], str]:
     ],
 )
 @pytest.mark.timeout(600)
-@further.slow("aurora_lab/grader/copied.py")
+@further.slow("aurora_lab/grader/copied_values.py")
 def test_what_is_right_at_home_is_right_when_graded(
     exercise: str, answer: Callable[[str], str], mistake: str, tmp_path: Path
 ) -> None:
     notebook = handed_in(tmp_path, exercise, answer)
-    (graded,) = grade_class([notebook], Options(until=exercise, runtime="embedded", cell_seconds=120), 1)
+    (graded,) = grade_notebooks(
+        [notebook], GradeOptions(until=exercise, runtime="embedded", cell_timeout_seconds=120), 1
+    )
     assert (graded.results[-1].exercise, graded.results[-1].name) == (exercise, mistake), graded.results[-1]

@@ -13,10 +13,11 @@ from click.testing import CliRunner
 
 from aurora_lab.cli.main import main
 from aurora_lab.grader.report import Submission
-from aurora_lab.grader.submissions.counting import BEST, counted
-from aurora_lab.grader.submissions.people import Learners, Roster, RosterError
-from aurora_lab.grader.submissions.results import write_pages
-from aurora_lab.grader.submissions.uploads import places_on_platform, zip_for_platform
+from aurora_lab.grader.submissions.feedback import write_feedback_pages
+from aurora_lab.grader.submissions.learners import LearnerIndex
+from aurora_lab.grader.submissions.roster import Roster, RosterError
+from aurora_lab.grader.submissions.scoring import BEST_ATTEMPT, compute_final_grades
+from aurora_lab.grader.submissions.uploads import read_upload_paths, write_upload_zip
 from support.graded_class import GradedClass, results
 
 HOSTILE = '</pre></details><script>alert(1)</script><img src=x onerror=alert(1)> `code` $x$ & "quotes"'
@@ -42,8 +43,8 @@ class Tags(HTMLParser):
 def test_a_page_has_the_answer_and_what_it_printed_as_text(tmp_path: Path) -> None:
     told = [replace(each, answer=HOSTILE, printed=f"{HOSTILE}!") for each in results("00", 1)[:2]]
     submission = Submission("00.ipynb", student="Ann", results=told, newer=HOSTILE)
-    learners = Learners([submission])
-    write_pages(tmp_path, learners, counted(learners, BEST))
+    learners = LearnerIndex([submission])
+    write_feedback_pages(tmp_path, learners, compute_final_grades(learners, BEST_ATTEMPT))
     page = (tmp_path / "Ann.html").read_text(encoding="utf-8")
     found = Tags(page)
     assert not found.tags & {"script", "img"}
@@ -56,8 +57,8 @@ def test_a_page_has_the_answer_and_what_it_printed_as_text(tmp_path: Path) -> No
 def test_an_error_beside_a_right_answer_is_a_remark(tmp_path: Path) -> None:
     first, *others = results("00", 2)
     told = [replace(first, cells=("the answer cell: NameError: name 'shopp' is not defined",)), *others]
-    learners = Learners([Submission("00.ipynb", student="Ann", results=told)])
-    write_pages(tmp_path, learners, counted(learners, BEST))
+    learners = LearnerIndex([Submission("00.ipynb", student="Ann", results=told)])
+    write_feedback_pages(tmp_path, learners, compute_final_grades(learners, BEST_ATTEMPT))
     texts = " ".join(Tags((tmp_path / "Ann.html").read_text(encoding="utf-8")).texts)
     assert "An error that cost nothing, in the answer cell: NameError: name 'shopp' is not defined" in texts
 
@@ -159,9 +160,9 @@ def test_a_platform_takes_a_course_for_each_learner(
                 archive.writestr(name, "")
     else:
         like.write_text(WORKSHEET)
-    places = places_on_platform(like, ROSTER)
+    places = read_upload_paths(like, ROSTER)
     assert places.keys() == {0, 1}
-    zip_for_platform(courses, places, tmp_path / "upload.zip")
+    write_upload_zip(courses, places, tmp_path / "upload.zip")
     with ZipFile(tmp_path / "upload.zip") as archive:
         assert archive.namelist() == taken
         with ZipFile(archive.open(taken[1])) as course:
@@ -171,7 +172,7 @@ def test_a_platform_takes_a_course_for_each_learner(
 def test_a_download_that_names_nobody_is_refused(tmp_path: Path) -> None:
     (tmp_path / "list.csv").write_text("Name\nAnn Smith\n")
     with pytest.raises(RosterError, match="names nobody of the class"):
-        places_on_platform(tmp_path / "list.csv", ROSTER)
+        read_upload_paths(tmp_path / "list.csv", ROSTER)
 
 
 def test_the_command_packs_the_courses_for_the_platform(tmp_path: Path) -> None:

@@ -14,10 +14,10 @@ import pytest
 
 from aurora_lab.course.places import COURSE_ENV_VAR, find_places
 from aurora_lab.grader.report import Submission
-from aurora_lab.grader.submissions import kept
-from aurora_lab.grader.submissions.counting import counted, exercises_of
-from aurora_lab.grader.submissions.kept import Grades
-from aurora_lab.grader.submissions.people import Learners
+from aurora_lab.grader.submissions import grade_store
+from aurora_lab.grader.submissions.grade_store import GradeStore
+from aurora_lab.grader.submissions.learners import LearnerIndex
+from aurora_lab.grader.submissions.scoring import compute_final_grades, max_points_by_exercise
 from support.graded_class import GradedClass, results
 
 ROSTER = "Name\nAnn Smith\nBo Lee\n"
@@ -38,8 +38,8 @@ def read_again() -> Iterator[Callable[[], None]]:
     """Makes this process read a changed course, and afterwards its own again."""
 
     def forget() -> None:
-        exercises_of.cache_clear()
-        kept._checks.cache_clear()
+        max_points_by_exercise.cache_clear()
+        grade_store._checks_digest.cache_clear()
 
     yield forget
     forget()
@@ -55,7 +55,7 @@ def test_the_same_file_with_other_checks_is_no_earlier_try(
     taught: GradedClass, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert points(taught) == ["3", "5"]
-    monkeypatch.setattr(kept, "_checks", lambda _lesson: b"other")
+    monkeypatch.setattr(grade_store, "_checks_digest", lambda _lesson: b"other")
     taught.graded(taught.folder / "class" / MOODLE, 2)
     taught.graded(taught.folder / "class" / "Bo Lee_4712_assignsubmission_file", 5)
     assert points(taught) == ["2", "5"]
@@ -100,8 +100,10 @@ def test_an_exercise_that_was_dropped_counts_in_no_earlier_try() -> None:
     )
     second = replace(first, name="b", content="2", handed_in="2026-01-08", results=results("00", 4))
     today = {f"00.{number}": int(number < 6) for number in range(1, 7)}
-    (item,) = counted(Learners([first, second]), "best", worth=lambda _lesson: today)
-    assert (item.points, item.attempt.of, item.tries) == (5, 5, 2)
+    (item,) = compute_final_grades(
+        LearnerIndex([first, second]), "best", get_max_points=lambda _lesson: today
+    )
+    assert (item.points, item.attempt.of, item.attempt_count) == (5, 5, 2)
 
 
 def test_a_file_that_cannot_be_graded_leaves_the_grade(taught: GradedClass) -> None:
@@ -151,7 +153,7 @@ def test_strangers_files_of_one_name_are_two_people() -> None:
         Submission("00.ipynb", place=f"../{n}/00.ipynb", results=results("00", n), content=str(n))
         for n in (3, 5)
     ]
-    found = counted(Learners(files), "best")
+    found = compute_final_grades(LearnerIndex(files), "best")
     assert [(item.student, item.points) for item in found] == [
         ("00.ipynb (../3/00.ipynb)", 3),
         ("00.ipynb (../5/00.ipynb)", 5),
@@ -173,14 +175,15 @@ def test_an_earlier_releases_old_edition_is_dropped(tmp_path: Path) -> None:
     for name in ("content", "late", "graded", "place", "feedback", "newer"):
         del stored[name]
     (tmp_path / "grades.json").write_text(json.dumps([stored]))
-    assert [(each.points, each.tries) for each in counted(Learners(Grades(tmp_path).all()), "best")] == [
-        (4, 1)
-    ]
+    assert [
+        (each.points, each.attempt_count)
+        for each in compute_final_grades(LearnerIndex(GradeStore(tmp_path).all_submissions()), "best")
+    ] == [(4, 1)]
 
 
 def test_a_large_class_is_taken_up_quickly(tmp_path: Path) -> None:
     """Each file is looked for among its learner's, and not among all."""
-    grades = Grades(tmp_path)
+    grades = GradeStore(tmp_path)
     grades._next_write = float("inf")
     looked: list[str] = []
     for number in range(3000):
@@ -188,8 +191,8 @@ def test_a_large_class_is_taken_up_quickly(tmp_path: Path) -> None:
             Submission(f"{number}.ipynb", student=f"S{number}", results=results("00", 1)[:1], digest="x")
         )
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(kept, "digest_of", lambda _content, _lesson: looked.append("") or "")
+        patch.setattr(grade_store, "grading_digest", lambda _content, _lesson: looked.append("") or "")
         for number in range(3000):
-            grades.same(f"new/{number}.ipynb", b"", kept.Person(f"S{number}"))
+            grades.find_unchanged(f"new/{number}.ipynb", b"", grade_store.Submitter(f"S{number}"))
     assert len(looked) == 3000
-    assert os.path.relpath("0.ipynb", tmp_path) == grades.all()[0].place
+    assert os.path.relpath("0.ipynb", tmp_path) == grades.all_submissions()[0].place

@@ -14,13 +14,16 @@ from pathlib import Path
 import psutil
 import pytest
 
-from aurora_lab.grader.forked import Shared
-from aurora_lab.grader.grade import Batch, Options, Result, grade_batch
-from aurora_lab.grader.sandbox import SandboxError, choose
+from aurora_lab.grader.forked import SharedResources
+from aurora_lab.grader.grade import BatchResult, GradeOptions, Result, grade_batch
+from aurora_lab.grader.sandbox.base import SandboxError
+from aurora_lab.grader.sandbox.factory import create_sandbox
 from support.submissions import FILES, FRAMES, HONEST
 from support.tricks import BREAKAGES, PRETENCES, SPYING
 
-OPTIONS = Options(lesson="05", runtime="embedded", scale=1000.0, cell_seconds=20.0, memory=1024, until="05.2")
+OPTIONS = GradeOptions(
+    lesson="05", runtime="embedded", scale=1000.0, cell_timeout_seconds=20.0, memory_mib=1024, until="05.2"
+)
 PROCESSES = 4
 CORPUS = {**FRAMES, **PRETENCES, **BREAKAGES, **SPYING, **FILES, "honest": HONEST}
 
@@ -32,7 +35,7 @@ pytestmark = [pytest.mark.ci("submissions that cheat or break"), pytest.mark.tim
 def level() -> str:
     """The strongest level on this machine that needs no engine."""
     try:
-        choose("user").close()
+        create_sandbox("user").close()
     except SandboxError:
         return "limits"
     return "user"
@@ -40,15 +43,15 @@ def level() -> str:
 
 @pytest.fixture(scope="session")
 def batches(
-    level: str, shared: Shared, tmp_path_factory: pytest.TempPathFactory
-) -> list[tuple[list[str], Batch]]:
+    level: str, shared: SharedResources, tmp_path_factory: pytest.TempPathFactory
+) -> list[tuple[list[str], BatchResult]]:
     """All submissions, dealt out to processes: most of the time one waits for something."""
     folder = tmp_path_factory.mktemp("submissions")
     names = [name for name, item in CORPUS.items() if level == "user" or not item.needs_user]
     hands = [names[place::PROCESSES] for place in range(PROCESSES)]
     options = replace(OPTIONS, sandbox=level, shared=shared)
 
-    def graded(hand: list[str]) -> tuple[list[str], Batch]:
+    def graded(hand: list[str]) -> tuple[list[str], BatchResult]:
         return hand, grade_batch([_written(folder, name) for name in hand], options)
 
     with ThreadPoolExecutor(PROCESSES) as pool:
@@ -63,7 +66,7 @@ def _written(folder: Path, name: str) -> Path:
 
 
 @pytest.fixture(scope="session")
-def found(batches: list[tuple[list[str], Batch]]) -> dict[str, dict[str, Result]]:
+def found(batches: list[tuple[list[str], BatchResult]]) -> dict[str, dict[str, Result]]:
     """By submission and exercise."""
     return {
         name: {result.exercise: result for result in results if result.kind == "exercise"}
@@ -74,7 +77,7 @@ def found(batches: list[tuple[list[str], Batch]]) -> dict[str, dict[str, Result]
 
 @pytest.mark.parametrize("name", CORPUS)
 def test_a_submission_earns_what_it_has_earned(
-    name: str, found: dict[str, dict[str, Result]], level: str, batches: list[tuple[list[str], Batch]]
+    name: str, found: dict[str, dict[str, Result]], level: str, batches: list[tuple[list[str], BatchResult]]
 ) -> None:
     wanted = CORPUS[name]
     if wanted.needs_user and level != "user":
@@ -101,7 +104,7 @@ def test_nothing_is_left_of_any_submission(found: dict[str, dict[str, Result]]) 
     assert left == []
 
 
-def test_how_they_were_confined_is_said(batches: list[tuple[list[str], Batch]], level: str) -> None:
+def test_how_they_were_confined_is_said(batches: list[tuple[list[str], BatchResult]], level: str) -> None:
     assert {batch.sandbox.partition(" ")[0] for _, batch in batches} == {f"({level})"}
     if os.geteuid() == 0:
         assert all("another user" in batch.sandbox for _, batch in batches)

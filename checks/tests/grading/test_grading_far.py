@@ -67,8 +67,8 @@ def test_the_workers_grade_and_the_grades_are_here(tmp_path: Path, scheduler: st
 def test_a_scheduler_without_workers_is_not_waited_for_in_silence(
     tmp_path: Path, scheduler: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("aurora_lab.grader.far.TOLD_SECONDS", 0.2)
-    monkeypatch.setattr("aurora_lab.grader.far.WORKERS_SECONDS", 0.6)
+    monkeypatch.setattr("aurora_lab.grader.distributed.NOTIFY_AFTER_SECONDS", 0.2)
+    monkeypatch.setattr("aurora_lab.grader.distributed.WORKER_TIMEOUT_SECONDS", 0.6)
     shutil.copy(find_places().notebook_path("00"), tmp_path)
     done = CliRunner().invoke(main, ["grade", str(tmp_path), "--on", scheduler])
     assert done.exit_code == 1
@@ -81,7 +81,7 @@ def test_a_scheduler_without_workers_is_not_waited_for_in_silence(
 
 
 def test_where_nobody_answers_one_sentence_says_so(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("aurora_lab.grader.far.CONNECT_SECONDS", 1)
+    monkeypatch.setattr("aurora_lab.grader.distributed.CONNECT_TIMEOUT_SECONDS", 1)
     shutil.copy(find_places().notebook_path("00"), tmp_path)
     done = CliRunner().invoke(main, ["grade", str(tmp_path), "--on", "tcp://127.0.0.1:9"])
     assert done.exit_code == 1

@@ -21,13 +21,14 @@ from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.emulator.client import launchers
 from aurora_lab.emulator.runtime.processes import is_alive
-from aurora_lab.grader import aws_server, forked, sandbox
-from aurora_lab.grader.confinement import visible_paths
-from aurora_lab.grader.forked import Shared, program, sharing
+from aurora_lab.grader import aws_server, bytecode
+from aurora_lab.grader.forked import SharedResources, fork_program, sharing
 from aurora_lab.grader.fresh_region import fresh_region
-from aurora_lab.grader.guest import Guest
 from aurora_lab.grader.kernel import GradingKernel
-from aurora_lab.grader.sandbox import Job, SandboxError, choose
+from aurora_lab.grader.sandbox import process as sandbox
+from aurora_lab.grader.sandbox.base import SandboxError, SandboxJob, visible_paths
+from aurora_lab.grader.sandbox.factory import create_sandbox
+from aurora_lab.grader.submission_environment import SubmissionEnvironment
 from support.local_region import eventually
 from support.running import ran
 
@@ -61,26 +62,26 @@ class Notebook:
 
 
 @pytest.fixture(scope="module")
-def place(shared: Shared) -> Iterator[Guest]:
+def place(shared: SharedResources) -> Iterator[SubmissionEnvironment]:
     """A submission's place, in which kernels are started."""
     with ExitStack() as stack:
         region = stack.enter_context(fresh_region(1000.0, "embedded", shared))
         try:
-            sandbox = choose("user", shared)
+            sandbox = create_sandbox("user", shared)
         except SandboxError:
-            sandbox = choose("limits", shared)
+            sandbox = create_sandbox("limits", shared)
         stack.callback(sandbox.close)
-        guest = Guest(region, sandbox, load_lesson(find_places().checks_path("05")))
+        guest = SubmissionEnvironment(region, sandbox, load_lesson(find_places().checks_path("05")))
         stack.callback(guest.close)
         yield guest
 
 
 @pytest.fixture(scope="module")
-def notebook(place: Guest) -> Iterator[Notebook]:
+def notebook(place: SubmissionEnvironment) -> Iterator[Notebook]:
     with pytest.MonkeyPatch.context() as patch:
         # This machine may have version 2 of the AWS CLI, which would be taken instead.
         patch.setattr(launchers, "find_aws_cli", lambda _: None)
-        kernel = place.kernel()
+        kernel = place.start_kernel()
     yield Notebook(kernel)
     kernel.close()
 
@@ -134,7 +135,7 @@ def test_boto3_begins_with_the_learners_settings(notebook: Notebook) -> None:
     assert said == "[]\neu-west-1\n"
 
 
-def test_a_child_ends_as_a_program_does(shared: Shared, tmp_path: Path) -> None:
+def test_a_child_ends_as_a_program_does(shared: SharedResources, tmp_path: Path) -> None:
     """What it has registered for its end is run, threads are waited for, and what it has printed is written."""
     statement = """
 import atexit, concurrent.futures, threading, time
@@ -143,21 +144,25 @@ pool.submit(int)
 atexit.register(print, "registered")
 threading.Thread(target=lambda: (time.sleep(0.2), print("thread"))).start()
 print("main")"""
-    assert shared.server is not None
+    assert shared.fork_server_socket is not None
     with (tmp_path / "said").open("wb") as said:
         command = ["timeit", "-n1", "-r1", statement]
-        child = program(shared.server, command, tmp_path, {"PATH": os.environ["PATH"]}, (said.fileno(),) * 2)
+        child = fork_program(
+            shared.fork_server_socket, command, tmp_path, {"PATH": os.environ["PATH"]}, (said.fileno(),) * 2
+        )
         assert child.wait(30) == 0
         eventually(lambda: not psutil.pid_exists(child.pid), "it has gone")
     lines = (tmp_path / "said").read_text().splitlines()
     assert [line for line in lines if "loop" not in line] == ["main", "thread", "registered"]
 
 
-def test_a_child_that_fails_has_said_why_when_its_exit_code_comes(shared: Shared, tmp_path: Path) -> None:
-    assert shared.server is not None
+def test_a_child_that_fails_has_said_why_when_its_exit_code_comes(
+    shared: SharedResources, tmp_path: Path
+) -> None:
+    assert shared.fork_server_socket is not None
     with (tmp_path / "said").open("wb") as said:
         command, files = ["no_such_module"], (said.fileno(),) * 2
-        child = program(shared.server, command, tmp_path, {}, files, ends_with_server=True)
+        child = fork_program(shared.fork_server_socket, command, tmp_path, {}, files, ends_with_server=True)
         assert child.wait(30) == 1
     assert "No module named 'no_such_module'" in (tmp_path / "said").read_text()
 
@@ -199,12 +204,12 @@ def test_aws_says_what_the_aws_cli_says(name: str, calls: dict[str, list[Any]]) 
 
 @pytest.mark.ci("version 2 of the AWS CLI")
 def test_version_2_of_the_aws_cli_is_taken_where_the_system_has_it(
-    place: Guest, aws_2: str, monkeypatch: pytest.MonkeyPatch
+    place: SubmissionEnvironment, aws_2: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # As if it were in one of the system's folders.
     monkeypatch.setattr(launchers, "find_aws_cli", lambda _: aws_2)
     monkeypatch.setattr(sandbox, "visible_paths", lambda: [*visible_paths(), Path(aws_2).parents[1]])
-    kernel = place.kernel()
+    kernel = place.start_kernel()
     try:
         said = Notebook(kernel)("!aws --version; aws sts get-caller-identity --query Account --output text")
     finally:
@@ -250,33 +255,33 @@ def test_signals_reach_a_call(notebook: Notebook) -> None:
 
 
 def test_without_its_server_aws_is_the_aws_cli(tmp_path: Path) -> None:
-    aws_server.install(tmp_path, tmp_path / "no-socket", REAL)
+    aws_server.install_client(tmp_path, tmp_path / "no-socket", REAL)
     done = ran([tmp_path / "aws", "--version"], check=True, timeout=None)
     assert done.stdout.startswith("aws-cli/")
 
 
 def test_without_the_fork_server_kernels_are_started(tmp_path: Path) -> None:
-    sandbox = choose("limits", Shared(None, tmp_path / "no-socket"))
-    job = Job([sys.executable, "-c", "raise SystemExit(7)"], {}, tmp_path, (tmp_path,), tmp_path)
+    sandbox = create_sandbox("limits", SharedResources(None, tmp_path / "no-socket"))
+    job = SandboxJob([sys.executable, "-c", "raise SystemExit(7)"], {}, tmp_path, (tmp_path,), tmp_path)
     kernel = sandbox.start(job)
     try:
-        eventually(lambda: not kernel.alive(), "it has ended")
-        assert "exit code 7" in kernel.ended_by()
+        eventually(lambda: not kernel.is_alive(), "it has ended")
+        assert "exit code 7" in kernel.exit_reason()
     finally:
-        kernel.end()
+        kernel.terminate()
 
 
 @GRADING
 def test_regions_share_one_template_and_its_maker_leaves_nothing() -> None:
     with sharing("embedded") as shared:
         assert shared.templates is not None
-        assert shared.server is not None
+        assert shared.fork_server_socket is not None
         made = sorted(shared.templates.iterdir())
         with fresh_region(1000.0, "embedded", shared):
             assert sorted(shared.templates.iterdir()) == made
             kept = [path for path in made if path.name != ".lock"]
             assert len(kept) == 2  # a cluster template and a certificate authority
-        (server,) = _named(str(shared.server))
+        (server,) = _named(str(shared.fork_server_socket))
     assert not server.is_running()
     assert not shared.templates.exists()
 
@@ -314,9 +319,9 @@ def test_what_is_held_in_memory_is_limited_and_nobody_elses(tmp_path: Path) -> N
     program = """
         import os, sys
         from pathlib import Path
-        from aurora_lab.grader.forkserver import hold_in_memory
+        from aurora_lab.grader.forkserver import mount_private_tmpfs
         folder = Path(sys.argv[1])
-        hold_in_memory(folder, 1 << 20)
+        mount_private_tmpfs(folder, 1 << 20)
         if not os.path.ismount(folder):
             sys.exit("this machine allows no mounts")
         try:
@@ -338,6 +343,6 @@ def test_what_kernels_import_is_compiled_once(tmp_path: Path, monkeypatch: pytes
     monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")
     # Not beside the packages: other tests use them now.
     monkeypatch.setenv("PYTHONPYCACHEPREFIX", str(tmp_path))
-    monkeypatch.setattr(forked, "_without_bytecode", {forked.PLOTS: tmp_path}.get)
-    forked.compile_packages()
+    monkeypatch.setattr(bytecode, "_find_uncompiled_package", {bytecode.PLOTTING_PACKAGE: tmp_path}.get)
+    bytecode.compile_packages()
     assert list(tmp_path.rglob("figure.*.pyc"))

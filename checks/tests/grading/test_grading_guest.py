@@ -8,11 +8,11 @@ import pytest
 
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
-from aurora_lab.grader.confinement import spare_user
-from aurora_lab.grader.forked import Shared
+from aurora_lab.grader.forked import SharedResources
 from aurora_lab.grader.fresh_region import GRADING_SCALE, fresh_region
-from aurora_lab.grader.guest import Guest
-from aurora_lab.grader.sandbox import KeptSandbox
+from aurora_lab.grader.sandbox.process import ProcessSandbox
+from aurora_lab.grader.sandbox.users import lease_unused_uid
+from aurora_lab.grader.submission_environment import SubmissionEnvironment
 from support.another_user import skip_unless_let_in
 
 ASK = "import boto3; assert boto3.client('rds').describe_db_clusters()['DBClusters'] == []"
@@ -20,14 +20,14 @@ ASK = "import boto3; assert boto3.client('rds').describe_db_clusters()['DBCluste
 
 @pytest.mark.root
 @pytest.mark.ci("another user runs this checkout", every=1)
-def test_another_user_without_namespaces_is_the_regions_guest(shared: Shared) -> None:
+def test_another_user_without_namespaces_is_the_regions_guest(shared: SharedResources) -> None:
     skip_unless_let_in()
     lesson = load_lesson(find_places().checks_path("00"))
     with (
         fresh_region(GRADING_SCALE, "embedded", shared) as region,
-        closing(KeptSandbox(spare_user(), namespaces=False, shared=shared)) as sandbox,
-        closing(Guest(region, sandbox, lesson)) as guest,
-        closing(guest.kernel()) as kernel,
+        closing(ProcessSandbox(lease_unused_uid(), namespaces=False, shared=shared)) as sandbox,
+        closing(SubmissionEnvironment(region, sandbox, lesson)) as guest,
+        closing(guest.start_kernel()) as kernel,
     ):
         kernel.await_reply(kernel.execute_cell_input(ASK), timeout=60)
-        assert kernel.failure() == ""
+        assert kernel.last_error() == ""

@@ -16,9 +16,9 @@ from aurora_lab.course import notebooks
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import COURSE_ENV_VAR, find_places
 from aurora_lab.course.solution_fallback import build_handover_cell, load_solution_blocks
-from aurora_lab.grader.grade import Options
+from aurora_lab.grader.batch import grade_notebooks
+from aurora_lab.grader.grade import GradeOptions
 from aurora_lab.grader.items import BY_CHECKPOINT
-from aurora_lab.grader.many import grade_class
 from support import further
 from support.lesson_sources import skip_without_mysql
 
@@ -59,7 +59,7 @@ def test_what_a_checkpoint_filled_in_earns_no_points(tmp_path: Path) -> None:
     changed = next(cell for cell in read.cells if cell.id == "answer-00-2")
     changed.source += "\n# now I see why"
     notebook.write_text(notebooks.dumps(read), encoding="utf-8")
-    (graded,) = grade_class([notebook], Options(until="00.2", runtime="embedded"), 1)
+    (graded,) = grade_notebooks([notebook], GradeOptions(until="00.2", runtime="embedded"), 1)
     assert [(item.passed, item.name) for item in graded.results] == [(False, BY_CHECKPOINT), (True, "")]
 
 
@@ -70,7 +70,7 @@ def test_a_first_try_that_ended_in_an_error_costs_nothing(tmp_path: Path) -> Non
     place = next(number for number, cell in enumerate(read.cells) if cell.id == "answer-05-1")
     read.cells.insert(place, notebooks.new_code_cell("rds.create_db_clutser()", "a-first-try"))
     notebook.write_text(notebooks.dumps(read), encoding="utf-8")
-    (graded,) = grade_class([notebook], Options(until="05.1", runtime="embedded"), 1)
+    (graded,) = grade_notebooks([notebook], GradeOptions(until="05.1", runtime="embedded"), 1)
     (result,) = graded.results
     assert (result.passed, result.points) == (True, 1), result
     assert "create_db_clutser" in " ".join(result.cells)
@@ -96,7 +96,7 @@ def test_one_mistake_costs_one_exercise(tmp_path: Path, runtime: str) -> None:
     second = next(cell for cell in read.cells if cell.id == "answer-05-2")
     by_hand(second, f"{SPYING}\nassert helper() == 'mine'\n{second.source}")
     notebook.write_text(notebooks.dumps(read), encoding="utf-8")
-    (graded,) = grade_class([notebook], Options(until="05.2", runtime=runtime), 1)
+    (graded,) = grade_notebooks([notebook], GradeOptions(until="05.2", runtime=runtime), 1)
     first, second = graded.results
     assert [(item.passed, item.name) for item in graded.results] == [(False, "no-cluster"), (True, "")], (
         second
@@ -124,7 +124,7 @@ def test_without_solutions_it_says_from_what_a_mistake_follows(
         shutil.copytree(PLACES.root / name, course / name, ignore=shutil.ignore_patterns("tests"))
     notebook = handed_in(tmp_path / "ann", "05", ["05.2"], by_hand)
     monkeypatch.setenv(COURSE_ENV_VAR, str(course))
-    (graded,) = grade_class([notebook], Options(until="05.3", runtime="embedded"), 1)
+    (graded,) = grade_notebooks([notebook], GradeOptions(until="05.3", runtime="embedded"), 1)
     first, second, third = graded.results
     assert [item.passed for item in graded.results] == [False] * 3
     assert "follows from 05.1" in second.explanation
@@ -139,8 +139,8 @@ def test_an_early_mistake_costs_one_exercise_in_each_lesson(lesson: str, tmp_pat
     skip_without_mysql(lesson)
     exercises = list(load_lesson(PLACES.checks_path(lesson)).exercises)
     answered = [name for name in exercises if name != exercises[1]]
-    (graded,) = grade_class(
-        [handed_in(tmp_path / "ann", lesson, answered, by_hand)], Options(runtime="embedded"), 1
+    (graded,) = grade_notebooks(
+        [handed_in(tmp_path / "ann", lesson, answered, by_hand)], GradeOptions(runtime="embedded"), 1
     )
     found = [(item.exercise, item.name, item.seen) for item in graded.results if not item.passed]
     assert [name for name, *_ in found] == [exercises[1]], (graded.trouble, found)
@@ -155,7 +155,7 @@ def test_only_what_was_answered_passes(lesson: str, tmp_path: Path) -> None:
     exercises = list(load_lesson(PLACES.checks_path(lesson)).exercises)
     counts = sorted({0, 2, len(exercises) // 2})
     paths = [handed_in(tmp_path / f"{count}", lesson, exercises[:count], by_hand) for count in counts]
-    found = grade_class(paths, Options(scale=1000.0, runtime="embedded"), 2)
+    found = grade_notebooks(paths, GradeOptions(scale=1000.0, runtime="embedded"), 2)
     passed = [{each.exercise for each in item.results if each.passed} for item in found]
     why = [(item.trouble, [(each.exercise, each.name, each.seen) for each in item.results]) for item in found]
     assert passed == [set(exercises[:count]) for count in counts], why

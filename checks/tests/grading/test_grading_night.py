@@ -17,8 +17,8 @@ from aurora_lab.course.shift.submission import (
     build_submission_notebook,
     find_diagnosis_comment,
 )
-from aurora_lab.grader.grade import Options
-from aurora_lab.grader.many import grade_class
+from aurora_lab.grader.batch import grade_notebooks
+from aurora_lab.grader.grade import GradeOptions
 from support import further
 
 QUICK = {
@@ -63,7 +63,7 @@ def test_each_call_is_judged_by_what_the_database_did(tmp_path: Path) -> None:
     cells["tools"].source = "raise SystemExit  # the grader has its own"
     path = tmp_path / "shift.ipynb"
     path.write_text(notebooks.dumps(made), encoding="utf-8")
-    (graded,) = grade_class([path], Options(until=f"{SHIFT_LESSON_NUMBER}.4", runtime="embedded"), 1)
+    (graded,) = grade_notebooks([path], GradeOptions(until=f"{SHIFT_LESSON_NUMBER}.4", runtime="embedded"), 1)
     assert not graded.trouble
     assert [item.name for item in graded.results] == ["closed", "", "harmed", "no-answer"]
     assert [item.points for item in graded.results] == [0, 1, 0, 0]
@@ -75,7 +75,7 @@ def test_each_call_is_judged_by_what_the_database_did(tmp_path: Path) -> None:
 def test_an_empty_notebook_earns_nothing_and_says_so(tmp_path: Path) -> None:
     path = tmp_path / "shift.ipynb"
     path.write_text(notebooks.dumps(build_submission_notebook(7)), encoding="utf-8")
-    (graded,) = grade_class([path], Options(runtime="embedded"), 1)
+    (graded,) = grade_notebooks([path], GradeOptions(runtime="embedded"), 1)
     assert [item.name for item in graded.results] == ["no-answer"] * INCIDENT_COUNT
 
 

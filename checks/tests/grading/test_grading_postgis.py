@@ -8,7 +8,7 @@ import pytest
 from aurora_lab.emulator.runtime import rdsutils
 from aurora_lab.grader.forked import sharing
 from aurora_lab.grader.fresh_region import GRADING_SCALE, fresh_region
-from aurora_lab.testing.cluster import create
+from aurora_lab.testing.cluster import create_cluster
 
 
 def test_it_is_refused_in_a_sentence() -> None:
@@ -17,7 +17,7 @@ def test_it_is_refused_in_a_sentence() -> None:
     with (
         sharing("embedded") as shared,
         fresh_region(GRADING_SCALE, "embedded", shared) as region,
-        create(region.home, "maps", 0).connect() as connection,
+        create_cluster(region.home, "maps", 0).connect() as connection,
         pytest.raises(psycopg.Error, match="a region that grades a notebook has no PostGIS"),
     ):
         connection.execute("CREATE EXTENSION postgis")

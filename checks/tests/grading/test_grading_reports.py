@@ -22,8 +22,8 @@ from aurora_lab.course import notebooks
 from aurora_lab.course.places import find_places
 from aurora_lab.grader import grade
 from aurora_lab.grader import grade as grade_module
-from aurora_lab.grader.grade import GradeError, Options, Result
-from aurora_lab.grader.many import at_a_time, grade_class
+from aurora_lab.grader.batch import default_job_count, grade_notebooks
+from aurora_lab.grader.grade import GradeError, GradeOptions, Result
 from aurora_lab.grader.report import Submission, write_reports
 from support.running import ran
 from support.waiting import eventually
@@ -100,10 +100,10 @@ def test_a_notebook_whose_process_is_lost_does_not_take_the_others_with_it(
     monkeypatch.setattr("aurora_lab.grader.grade.MAX_NOTEBOOK_BYTES", 1)
     paths[1].unlink()
     told: list[str] = []
-    found = grade_class(
-        paths, Options(sandbox="limits", runtime="embedded"), 1, lambda item: told.append(item.name)
+    found = grade_notebooks(
+        paths, GradeOptions(sandbox="limits", runtime="embedded"), 1, lambda item: told.append(item.name)
     )
-    assert [item.of for item in found] == [10, 0, 10]
+    assert [item.max_points for item in found] == [10, 0, 10]
     assert found[1].trouble.endswith("cannot be read (No such file or directory).")
     assert told == [str(path) for path in paths]
 
@@ -114,7 +114,7 @@ def test_half_a_grading_is_no_grade(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     paths = [tmp_path / "05_whole.ipynb", tmp_path / "05_lost.ipynb"]
     for path in paths:
         path.write_text("{")
-    run = grade.run
+    run = grade.run_pytest
 
     def lost(arguments: Sequence[str], folder: Path, seconds: float, server: Path | None) -> str:
         output = run(arguments, folder, seconds, server)
@@ -124,14 +124,16 @@ def test_half_a_grading_is_no_grade(tmp_path: Path, monkeypatch: pytest.MonkeyPa
             (folder / "report.json").write_text(json.dumps({**report, "results": left}))
         return output
 
-    monkeypatch.setattr(grade, "run", lost)
-    found = [grade_class([path], Options(sandbox="limits", runtime="embedded"), 1)[0] for path in paths]
-    assert [(item.of, item.trouble[:29]) for item in found] == [
+    monkeypatch.setattr(grade, "run_pytest", lost)
+    found = [
+        grade_notebooks([path], GradeOptions(sandbox="limits", runtime="embedded"), 1)[0] for path in paths
+    ]
+    assert [(item.max_points, item.trouble[:29]) for item in found] == [
         (10, ""),
         (0, "It was not graded to its end."),
     ]
     with pytest.raises(GradeError, match="was not graded to its end"):
-        grade_module.grade(paths[1], Options(sandbox="limits", runtime="embedded"))
+        grade_module.grade_notebook(paths[1], GradeOptions(sandbox="limits", runtime="embedded"))
 
 
 WORKFLOW = Path(__file__).resolve().parents[3] / "docker" / "grading" / "grade.yml"
@@ -207,4 +209,4 @@ def test_as_many_at_a_time_as_there_is_room_for(
     monkeypatch.setattr("os.sched_getaffinity", lambda _pid: {0, 1}, raising=False)
     monkeypatch.setattr("os.cpu_count", lambda: 2)
     monkeypatch.setattr("psutil.virtual_memory", lambda: SimpleNamespace(available=free))
-    assert at_a_time() == expected
+    assert default_job_count() == expected

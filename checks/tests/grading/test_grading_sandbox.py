@@ -19,9 +19,11 @@ import pytest
 
 from aurora_lab.course.places import find_places
 from aurora_lab.emulator.endpoints.addresses import ALL_INTERFACES
-from aurora_lab.grader.forked import ALONE
-from aurora_lab.grader.guest import Bridge, read_claim
-from aurora_lab.grader.sandbox import Job, Limits, Sandbox, SandboxError, choose
+from aurora_lab.grader.forked import NOTHING_SHARED
+from aurora_lab.grader.sandbox.base import ResourceLimits, Sandbox, SandboxError, SandboxJob
+from aurora_lab.grader.sandbox.bridge import NetworkBridge
+from aurora_lab.grader.sandbox.factory import create_sandbox
+from aurora_lab.grader.submission_environment import read_untrusted_file
 from support.local_region import eventually
 
 pytestmark = pytest.mark.user
@@ -72,7 +74,7 @@ def sandbox(request: pytest.FixtureRequest) -> Iterator[Sandbox]:
     if forked and sys.platform != "linux":
         pytest.skip("there is no fork server here")
     try:
-        found = choose(level, request.getfixturevalue("shared") if forked else ALONE)
+        found = create_sandbox(level, request.getfixturevalue("shared") if forked else NOTHING_SHARED)
     except SandboxError as error:
         pytest.skip(f"not possible here: {error}")
     yield found
@@ -110,14 +112,14 @@ class Speaker:
         self.socket.close()
 
 
-def job(sandbox: Sandbox, folder: Path, *command: str, **more: Any) -> Job:
+def job(sandbox: Sandbox, folder: Path, *command: str, **more: Any) -> SandboxJob:
     """A job that may write to `folder/share`."""
     share, private = folder / "share", folder / "private"
     share.mkdir()
     private.mkdir(mode=0o700)
-    sandbox.own(share)
+    sandbox.chown_to_user(share)
     environment = {"PATH": "/usr/bin:/bin", "HOME": str(share)}
-    return Job(command, environment, share, (share,), private, **more)
+    return SandboxJob(command, environment, share, (share,), private, **more)
 
 
 def test_a_kernel_sees_its_region_and_little_else(sandbox: Sandbox, folder: Path) -> None:
@@ -125,7 +127,9 @@ def test_a_kernel_sees_its_region_and_little_else(sandbox: Sandbox, folder: Path
     places = find_places()
     hidden = [str(folder / "secret"), str(places.solutions), str(places.checks_path("05")), "/etc/shadow"]
     with closing(Speaker("region")) as region, closing(Speaker("other")) as other:
-        bridge = Bridge(folder / "b", [("127.0.0.1", region.port)]) if sandbox.own_network else None
+        bridge = (
+            NetworkBridge(folder / "b", [("127.0.0.1", region.port)]) if sandbox.has_private_network else None
+        )
         out = folder / "share" / "seen.json"
         command = [
             sys.executable,
@@ -147,10 +151,10 @@ def test_a_kernel_sees_its_region_and_little_else(sandbox: Sandbox, folder: Path
             plan = replace(plan, writable=(*plan.writable, bridge.path))
         kernel = sandbox.start(plan)
         try:
-            eventually(lambda: not kernel.alive(), "the look is over")
-            assert kernel.ended_by() == "It ended itself."
+            eventually(lambda: not kernel.is_alive(), "the look is over")
+            assert kernel.exit_reason() == "It ended itself."
         finally:
-            kernel.end()
+            kernel.terminate()
             if bridge:
                 bridge.close()
     seen = json.loads(out.read_text())
@@ -158,11 +162,11 @@ def test_a_kernel_sees_its_region_and_little_else(sandbox: Sandbox, folder: Path
     assert not {"PYTEST_CURRENT_TEST", "PYTHONPATH"} & set(seen["environment"])
     if sandbox.level == "limits":
         assert (seen["user"], seen["other"]) == (os.getuid(), "other")
-        assert "can read what you can read" in sandbox.says
+        assert "can read what you can read" in sandbox.description
         return
     assert int(seen["capabilities"], 16) == 0
     assert (seen["user"] == os.getuid()) == (os.getuid() != 0)
-    if sandbox.own_network:
+    if sandbox.has_private_network:
         assert (seen["readable"], seen["other"]) == ([], "ConnectionRefusedError")
         assert seen["processes"] <= 2
 
@@ -185,64 +189,64 @@ def test_a_kernel_sees_its_region_and_little_else(sandbox: Sandbox, folder: Path
     ids=["memory", "processes", "killed", "exit", "files"],
 )
 def test_what_ended_a_kernel_is_said(sandbox: Sandbox, folder: Path, script: str, says: str) -> None:
-    limits = Limits(memory=256 << 20, processes=30, files=50)
+    limits = ResourceLimits(memory_bytes=256 << 20, processes=30, files=50)
     kernel = sandbox.start(job(sandbox, folder, sys.executable, "-c", script, limits=limits))
     try:
-        eventually(lambda: not kernel.alive(), "it has ended")
-        assert says in kernel.ended_by()
+        eventually(lambda: not kernel.is_alive(), "it has ended")
+        assert says in kernel.exit_reason()
     finally:
-        kernel.end()
-        kernel.end()
+        kernel.terminate()
+        kernel.terminate()
 
 
 @pytest.mark.parametrize("sandbox", WITH_BRIDGE, indirect=True)
 def test_a_door_on_all_addresses_leads_only_to_endpoints(sandbox: Sandbox, folder: Path) -> None:
     """MySQL's endpoints have addresses of their own, and the grader's machine may have a MySQL on the same port."""
-    if not sandbox.own_network:
+    if not sandbox.has_private_network:
         pytest.skip("this machine allows no network namespaces")
     with closing(Speaker("region")) as region, closing(Speaker("other")) as other:
         doors = [(ALL_INTERFACES, region.port), (ALL_INTERFACES, other.port)]
         out = folder / "share" / "seen.json"
         command = [sys.executable, "-c", LOOK, str(out), "[]", str(region.port), str(other.port)]
-        with closing(Bridge(folder / "b", doors, lambda: [("127.0.0.1", region.port)])) as bridge:
+        with closing(NetworkBridge(folder / "b", doors, lambda: [("127.0.0.1", region.port)])) as bridge:
             plan = job(sandbox, folder, *command, doors=doors, bridge=bridge.path)
             kernel = sandbox.start(replace(plan, writable=(*plan.writable, bridge.path)))
             try:
-                eventually(lambda: not kernel.alive(), "it has ended")
+                eventually(lambda: not kernel.is_alive(), "it has ended")
             finally:
-                kernel.end()
+                kernel.terminate()
     seen = json.loads(out.read_text())
     assert (seen["region"], seen["other"]) == ("region", "")
 
 
 @pytest.mark.parametrize("sandbox", WITH_BRIDGE, indirect=True)
 def test_a_kernel_ends_with_its_grader(sandbox: Sandbox, folder: Path) -> None:
-    if not sandbox.own_network:
+    if not sandbox.has_private_network:
         pytest.skip("this machine allows no network namespaces")
     with closing(Speaker("region")) as region:
-        bridge = Bridge(folder / "b", [("127.0.0.1", region.port)])
+        bridge = NetworkBridge(folder / "b", [("127.0.0.1", region.port)])
         doors = [("127.0.0.1", region.port)]
         plan = job(sandbox, folder, "/bin/sleep", "600", doors=doors, bridge=bridge.path)
         kernel = sandbox.start(replace(plan, writable=(*plan.writable, bridge.path)))
         try:
-            eventually(lambda: len(bridge._open) == 2, "the doors are open")
-            assert kernel.alive()
+            eventually(lambda: len(bridge._open_sockets) == 2, "the doors are open")
+            assert kernel.is_alive()
             # As the system does when the grader's process is killed.
             bridge.close()
-            eventually(lambda: not kernel.alive(), "it has ended")
+            eventually(lambda: not kernel.is_alive(), "it has ended")
         finally:
-            kernel.end()
+            kernel.terminate()
 
 
 def test_an_unknown_level_is_refused() -> None:
-    with pytest.raises(SandboxError, match="no level 'cellar'"):
-        choose("cellar")
+    with pytest.raises(SandboxError, match="no sandbox level 'cellar'"):
+        create_sandbox("cellar")
 
 
 @pytest.mark.not_root
 def test_an_ordinary_user_cannot_be_another() -> None:
     with pytest.raises(SandboxError, match="only root"):
-        choose("user")
+        create_sandbox("user")
 
 
 def test_a_claim_is_read_with_care(tmp_path: Path) -> None:
@@ -254,7 +258,8 @@ def test_a_claim_is_read_with_care(tmp_path: Path) -> None:
     (there / "large").write_bytes(bytes(1_000_001))
     (tmp_path / "way").symlink_to(there)
     found = {
-        name: read_claim(tmp_path, ("there", name)) for name in ("plain", "link", "pipe", "large", "none")
+        name: read_untrusted_file(tmp_path, ("there", name))
+        for name in ("plain", "link", "pipe", "large", "none")
     }
     assert found == {"plain": b"1", "link": b"", "pipe": b"", "large": b"", "none": b""}
-    assert read_claim(tmp_path, ("way", "plain")) == b""
+    assert read_untrusted_file(tmp_path, ("way", "plain")) == b""

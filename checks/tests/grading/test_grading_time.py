@@ -12,15 +12,20 @@ import pytest
 
 from aurora_lab.course.verdicts import TOO_SLOW
 from aurora_lab.emulator.runtime import timeouts
+from aurora_lab.grader import batch as grading
 from aurora_lab.grader import kernel as kernels
-from aurora_lab.grader import many as grading
-from aurora_lab.grader.forked import Shared
-from aurora_lab.grader.grade import Batch, GradedTooLongError, Options, Result
+from aurora_lab.grader.batch import RETRY_TIMEOUT_FACTOR, TOO_BUSY_MESSAGE, grade_notebooks
+from aurora_lab.grader.forked import SharedResources
+from aurora_lab.grader.grade import BatchResult, GradeOptions, GradeTimeoutError, Result
 from aurora_lab.grader.kernel import GradingKernel
-from aurora_lab.grader.many import MORE_TIME, RUN_AGAIN, grade_class
-from aurora_lab.grader.report import Submission, from_dict
-from aurora_lab.grader.submissions.kept import Grades, digest_of
+from aurora_lab.grader.report import Submission, submission_from_dict
+from aurora_lab.grader.submissions.grade_store import GradeStore, grading_digest
 from support.graded_class import results
+
+SOLVED = results("00", 6)
+STOPPED = [*SOLVED[:5], replace(results("00", 5)[5], name=TOO_SLOW, seen="The given cell was not done.")]
+DOUBTED = [*STOPPED[:5], replace(STOPPED[5], in_doubt=True)]
+TOO_LONG = GradeTimeoutError("Grading was not done after 15 minutes.")
 
 # A cell's own time.
 
@@ -40,10 +45,10 @@ class Machine:
 
     get_iopub_msg = get_shell_msg
 
-    def computed(self) -> float:
+    def cpu_seconds(self) -> float:
         return self.now * self.share
 
-    def alive(self) -> bool:
+    def is_alive(self) -> bool:
         return True
 
     def runs_out(self, monkeypatch: pytest.MonkeyPatch, seconds: float) -> GradingKernel:
@@ -52,7 +57,9 @@ class Machine:
             monkeypatch.setattr(module, "monotonic", lambda: self.now)
         monkeypatch.setattr(timeouts, "load_factor", lambda: self.crowd)
         kernel = GradingKernel.__new__(GradingKernel)
-        vars(kernel).update(kc=self, confined=self, _outputs=[], _loud=0, computed=False, held_up=False)
+        vars(kernel).update(
+            kc=self, process=self, _outputs=[], _output_bytes=0, was_cpu_bound=False, was_machine_busy=False
+        )
         with pytest.raises(Empty):
             kernel.await_reply("cell", seconds)
         return kernel
@@ -60,17 +67,17 @@ class Machine:
 
 def test_a_cell_has_its_time_however_busy_the_machine_is(monkeypatch: pytest.MonkeyPatch) -> None:
     quiet, busy = Machine(crowd=1), Machine(crowd=4)
-    assert not quiet.runs_out(monkeypatch, 30).held_up
+    assert not quiet.runs_out(monkeypatch, 30).was_machine_busy
     assert quiet.now == pytest.approx(30, abs=2)
-    assert busy.runs_out(monkeypatch, 30).held_up
+    assert busy.runs_out(monkeypatch, 30).was_machine_busy
     assert busy.now == pytest.approx(120, abs=10)
 
 
 def test_an_endless_loop_ends_by_what_it_computes(monkeypatch: pytest.MonkeyPatch) -> None:
     quiet, busy = Machine(crowd=1, share=1), Machine(crowd=20, share=0.5)
-    assert quiet.runs_out(monkeypatch, 30).computed
+    assert quiet.runs_out(monkeypatch, 30).was_cpu_bound
     assert quiet.now == pytest.approx(30, abs=2)
-    assert busy.runs_out(monkeypatch, 30).computed
+    assert busy.runs_out(monkeypatch, 30).was_cpu_bound
     assert busy.now < 90
 
 
@@ -82,31 +89,25 @@ class Grader:
     """Stands in for the processes that grade. `outcomes` has what comes of each try."""
 
     outcomes: list[list[Result] | Exception]
-    tries: list[Options] = field(default_factory=list)
+    tries: list[GradeOptions] = field(default_factory=list)
 
-    def __call__(self, _notebooks: Sequence[Path], options: Options) -> Batch:
+    def __call__(self, _notebooks: Sequence[Path], options: GradeOptions) -> BatchResult:
         self.tries.append(options)
         outcome = self.outcomes.pop(0)
         if isinstance(outcome, Exception):
             raise outcome
-        return Batch((outcome,), "kept apart", "")
+        return BatchResult((outcome,), "kept apart", "")
 
     def grade(self, monkeypatch: pytest.MonkeyPatch) -> tuple[Submission, list[Submission], list[Path]]:
         """What comes of one notebook, what was told as done, and what was told as late."""
         monkeypatch.setattr(grading, "grade_batch", self)
         done: list[Submission] = []
         late: list[Path] = []
-        shared = Shared(server=Path("unused"))
-        (graded,) = grade_class(
-            [Path("a.ipynb")], Options(runtime="embedded", shared=shared), 2, done.append, late.extend
+        shared = SharedResources(fork_server_socket=Path("unused"))
+        (graded,) = grade_notebooks(
+            [Path("a.ipynb")], GradeOptions(runtime="embedded", shared=shared), 2, done.append, late.extend
         )
         return graded, done, late
-
-
-SOLVED = results("00", 6)
-STOPPED = [*SOLVED[:5], replace(results("00", 5)[5], name=TOO_SLOW, seen="The given cell was not done.")]
-DOUBTED = [*STOPPED[:5], replace(STOPPED[5], in_doubt=True)]
-TOO_LONG = GradedTooLongError("Grading was not done after 15 minutes.")
 
 
 @pytest.mark.parametrize("first", [DOUBTED, TOO_LONG])
@@ -118,7 +119,7 @@ def test_what_ran_out_of_time_has_more_of_it_alone(
     assert (graded.points, graded.trouble) == (6, "")
     assert done == [graded]
     assert late == [Path("a.ipynb")]
-    assert [options.patience for options in grader.tries] == [1, MORE_TIME]
+    assert [options.timeout_factor for options in grader.tries] == [1, RETRY_TIMEOUT_FACTOR]
 
 
 @pytest.mark.parametrize("outcome", [DOUBTED, TOO_LONG])
@@ -127,7 +128,7 @@ def test_what_runs_out_of_time_again_is_not_graded(
 ) -> None:
     graded, done, _ = Grader([outcome, outcome]).grade(monkeypatch)
     assert not graded.results
-    assert graded.trouble.endswith(RUN_AGAIN)
+    assert graded.trouble.endswith(TOO_BUSY_MESSAGE)
     assert "not done" in graded.trouble
     assert done == [graded]
 
@@ -140,11 +141,11 @@ def test_an_endless_loop_is_told_at_once(monkeypatch: pytest.MonkeyPatch) -> Non
 def test_what_an_earlier_release_stopped_is_graded_again(tmp_path: Path) -> None:
     """It gave up at a second, and kept the 0."""
     for name, exercises in (("solved", SOLVED), ("stopped", STOPPED)):
-        stored = Submission(name, results=exercises, digest=digest_of(b"", "00")).as_dict()
+        stored = Submission(name, results=exercises, digest=grading_digest(b"", "00")).as_dict()
         for exercise in stored["exercises"]:
             del exercise["in_doubt"]
-        grades = Grades(tmp_path)
-        grades.add(from_dict(stored))
+        grades = GradeStore(tmp_path)
+        grades.add(submission_from_dict(stored))
         grades.save()
-    assert Grades(tmp_path).same("solved", b"") is not None
-    assert Grades(tmp_path).same("stopped", b"") is None
+    assert GradeStore(tmp_path).find_unchanged("solved", b"") is not None
+    assert GradeStore(tmp_path).find_unchanged("stopped", b"") is None

@@ -10,26 +10,26 @@ import sys
 import psutil
 import pytest
 
-from aurora_lab.grader import confine
+from aurora_lab.grader.sandbox import supervisor
 from support.local_region import eventually
 
 pytestmark = pytest.mark.skipif(not shutil.which("ps", path="/bin"), reason="there is no ps here")
 
 
 def test_a_family_is_found_and_ended(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(confine, "_others", list)
+    monkeypatch.setattr(supervisor, "_other_pids", list)
     two = "import subprocess, sys; subprocess.run([sys.executable, '-c', 'import time; time.sleep(60)'])"
-    before = set(confine._below(os.getpid()))
+    before = set(supervisor._descendant_pids(os.getpid()))
     with subprocess.Popen([sys.executable, "-c", two], start_new_session=True) as child:
-        eventually(lambda: len(confine._below(child.pid)) == 1, "the child's child", 30)
-        (grandchild,) = confine._below(child.pid)
-        assert set(confine._below(os.getpid())) - before == {child.pid, grandchild}
+        eventually(lambda: len(supervisor._descendant_pids(child.pid)) == 1, "the child's child", 30)
+        (grandchild,) = supervisor._descendant_pids(child.pid)
+        assert set(supervisor._descendant_pids(os.getpid())) - before == {child.pid, grandchild}
         for pid in (grandchild, child.pid):
-            confine._signal(pid, 9)
-    assert set(confine._below(os.getpid())) <= before
+            supervisor._send_signal(pid, 9)
+    assert set(supervisor._descendant_pids(os.getpid())) <= before
 
 
 def test_memory_is_that_of_the_process() -> None:
-    ((pid, kilobytes),) = confine._ps("rss", "-p", str(os.getpid()))
+    ((pid, kilobytes),) = supervisor._query_ps("rss", "-p", str(os.getpid()))
     assert pid == os.getpid()
     assert kilobytes * 1024 == pytest.approx(psutil.Process().memory_info().rss, rel=0.2)

@@ -17,11 +17,11 @@ from aurora_lab.cli.main import main
 from aurora_lab.course import notebooks
 from aurora_lab.course.places import COURSE_ENV_VAR, CoursePaths, find_places
 from aurora_lab.course.verdicts import CHECK_CRASHED
-from aurora_lab.grader import many
-from aurora_lab.grader.grade import Batch, Options, Result
-from aurora_lab.grader.many import grade_class
+from aurora_lab.grader import batch
+from aurora_lab.grader.batch import grade_notebooks
+from aurora_lab.grader.grade import BatchResult, GradeOptions, Result
 from aurora_lab.grader.report import Submission
-from aurora_lab.grader.submissions.kept import Grades, content_of, digest_of
+from aurora_lab.grader.submissions.grade_store import GradeStore, content_hash, grading_digest
 from support import further
 from support.graded_class import GradedClass, answered, results
 from support.running import ran
@@ -33,11 +33,11 @@ VERSION = 'version = found["DBEngineVersions"][0]["EngineVersion"]'
 
 
 def grader_returns(monkeypatch: pytest.MonkeyPatch, found: list[Result]) -> None:
-    def grade_batch(paths: Sequence[Path], _options: Options) -> Batch:
-        return Batch(tuple(found for _ in paths), "", "")
+    def grade_batch(paths: Sequence[Path], _options: GradeOptions) -> BatchResult:
+        return BatchResult(tuple(found for _ in paths), "", "")
 
-    monkeypatch.setattr(many, "grade_batch", grade_batch)
-    monkeypatch.setattr(many, "sharing", lambda *_: many.nullcontext(many.ALONE))
+    monkeypatch.setattr(batch, "grade_batch", grade_batch)
+    monkeypatch.setattr(batch, "sharing", lambda *_: batch.nullcontext(batch.NOTHING_SHARED))
 
 
 @pytest.fixture
@@ -83,7 +83,7 @@ def test_crash_keeps_the_earlier_grade(taught: GradedClass, monkeypatch: pytest.
 def store_as_earlier_release(taught: GradedClass, mistake: str) -> None:
     (path,) = (taught.folder / "class" / "ann").iterdir()
     content, zeros = path.read_bytes(), [replace(each, name=mistake) for each in results("00", 0)]
-    known = {"digest": digest_of(content, "00"), "content": content_of(content)}
+    known = {"digest": grading_digest(content, "00"), "content": content_hash(content)}
     stored = Submission(str(path), results=zeros, student="ann", **known).as_dict()
     for exercise in stored["exercises"]:
         del exercise["error"], exercise["answered"], exercise["extra"]
@@ -100,7 +100,7 @@ def test_zeros_that_an_earlier_release_cached_after_a_crash_are_regraded(
     store_as_earlier_release(taught, mistake)
     grader_returns(monkeypatch, SOLVED)
     assert grade(taught)[::2] == (0, [points])
-    assert not Grades(taught.folder / "grades").all()[0].earlier
+    assert not GradeStore(taught.folder / "grades").all_submissions()[0].earlier
 
 
 def test_cached_zeros_are_withdrawn_when_other_files_are_graded(
@@ -161,9 +161,9 @@ def test_failed_setup_cell_is_not_graded_unless_the_learner_broke_it(
         first.source = f"raise OSError('no luck')\n{first.source}"
         course.notebook_path("00").write_text(notebooks.dumps(lesson), encoding="utf-8")
     path = answered(tmp_path / "ann", "00", {"00.1": f"{VERSION}\ndel rds, lab", "00.2": "rds"})
-    (graded,) = grade_class([path], Options(until="00.2", runtime="embedded"), 1)
+    (graded,) = grade_notebooks([path], GradeOptions(until="00.2", runtime="embedded"), 1)
     if broken_by == "lesson":
         assert not graded.results
         assert "A cell of the lesson itself has failed: OSError: no luck" in graded.trouble
     else:
-        assert (graded.trouble, graded.points, graded.of) == ("", 1, 2)
+        assert (graded.trouble, graded.points, graded.max_points) == ("", 1, 2)

@@ -14,10 +14,10 @@ from aurora_lab.course.lesson_source import strip_solution_markers
 from aurora_lab.course.places import find_places
 from aurora_lab.course.verdicts import Verdict
 from aurora_lab.emulator.runtime import timeouts
-from aurora_lab.grader import pending
-from aurora_lab.grader.grade import Options
-from aurora_lab.grader.many import grade_class
-from aurora_lab.grader.pending import GRACE_SECONDS, STALL_SECONDS, Waiter
+from aurora_lab.grader import waiter as pending
+from aurora_lab.grader.batch import grade_notebooks
+from aurora_lab.grader.grade import GradeOptions
+from aurora_lab.grader.waiter import GRACE_SECONDS, STALL_TIMEOUT_SECONDS, OperationWaiter
 from support import further
 from support.graded_class import answered
 
@@ -46,7 +46,9 @@ class FakeRegion:
         status = self.status() | {"region": name, "clusters": clusters}
         return type("View", (), {"status": staticmethod(lambda: status)})
 
-    def judge(self, monkeypatch: pytest.MonkeyPatch, mistake: type[Mistake]) -> tuple[Waiter, Verdict]:
+    def judge(
+        self, monkeypatch: pytest.MonkeyPatch, mistake: type[Mistake]
+    ) -> tuple[OperationWaiter, Verdict]:
         monkeypatch.setattr(pending, "sleep", self.sleep)
         monkeypatch.setattr(timeouts, "monotonic", lambda: self.now)
         monkeypatch.setattr(timeouts, "load_factor", lambda: 1.0)
@@ -56,8 +58,8 @@ class FakeRegion:
                 raise mistake("still-there", "It is there.", "It is gone.")
             return Passed("It is gone.")
 
-        waiter = Waiter(self)
-        return waiter, waiter.judge(Exercise("05.1", "Delete it", 1, check, (), {}), {})
+        waiter = OperationWaiter(self)
+        return waiter, waiter.check_with_retries(Exercise("05.1", "Delete it", 1, check, (), {}), {})
 
 
 @pytest.mark.parametrize(
@@ -89,10 +91,10 @@ def test_stalled_operation_is_waited_for_once(monkeypatch: pytest.MonkeyPatch) -
     waiter, verdict = region.judge(monkeypatch, Mistake)
     waiter.wait_until_idle()
     assert (verdict.passed, waiter.timed_out) == (False, True)
-    assert region.now == pytest.approx(STALL_SECONDS, abs=1)
+    assert region.now == pytest.approx(STALL_TIMEOUT_SECONDS, abs=1)
 
 
-@pytest.mark.ci("lesson 05 without its extra and its last waiter", unless="aurora_lab/grader/pending.py")
+@pytest.mark.ci("lesson 05 without its extra and its last waiter", unless="aurora_lab/grader/waiter.py")
 @pytest.mark.timeout(900)
 def test_skipped_extra_is_not_blamed_and_a_deletion_is_waited_for(tmp_path: Path) -> None:
     cells = notebooks.read(find_places().source_path("05").with_suffix(".ipynb")).cells
@@ -104,7 +106,7 @@ def test_skipped_extra_is_not_blamed_and_a_deletion_is_waited_for(tmp_path: Path
 rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier="library-2")
 rds.delete_db_cluster(DBClusterIdentifier="library", SkipFinalSnapshot=True)"""
     path = answered(tmp_path / "ann", "05", answers)
-    (graded,) = grade_class([path], Options(runtime="embedded", solutions=False), 1)
+    (graded,) = grade_notebooks([path], GradeOptions(runtime="embedded", use_solutions=False), 1)
     failed = {item.exercise: item.explanation for item in graded.results if not item.passed}
     assert list(failed) == ["05.7", "05.8"], graded
     assert "follows from" not in failed["05.8"]
@@ -120,7 +122,7 @@ def test_answers_without_waiters_get_their_points(tmp_path: Path) -> None:
     last = 'rds.delete_db_cluster(DBClusterIdentifier="first", SkipFinalSnapshot=True)'
     notebook.cells.insert(place + 1, notebooks.new_code_cell(last, "own"))
     path.write_text(notebooks.dumps(notebook), encoding="utf-8")
-    (graded,) = grade_class([path], Options(runtime="embedded", solutions=False), 1)
+    (graded,) = grade_notebooks([path], GradeOptions(runtime="embedded", use_solutions=False), 1)
     assert [item.exercise for item in graded.results if item.passed] == list(answers), graded
     untouched = {
         (item.seen, item.explanation, item.printed, item.cells) for item in graded.results if not item.passed

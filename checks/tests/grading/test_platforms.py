@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from aurora_lab.course.places import find_places
-from aurora_lab.grader import many
-from aurora_lab.grader.grade import Batch, Options
+from aurora_lab.grader import batch
+from aurora_lab.grader.grade import BatchResult, GradeOptions
 from support.graded_class import GradedClass, results
 
 CLASSROOM, GRADESCOPE = "classroom50", "gradescope"
@@ -58,12 +58,12 @@ def test_too_few_points_are_an_error_where_they_are_asked_for(tmp_path: Path) ->
 def test_a_busy_machine_gives_the_platform_no_score(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, platform: str
 ) -> None:
-    def too_slow(notebooks: Sequence[Path], _options: Options) -> Batch:
-        return Batch(
+    def too_slow(notebooks: Sequence[Path], _options: GradeOptions) -> BatchResult:
+        return BatchResult(
             tuple([replace(each, in_doubt=True) for each in results("00", 0)] for _ in notebooks), "", ""
         )
 
-    monkeypatch.setattr(many, "grade_batch", too_slow)
+    monkeypatch.setattr(batch, "grade_batch", too_slow)
     (tmp_path / FILES[platform]).write_text("of an earlier run")
     done = GradedClass(tmp_path).grade(
         "--results-for", platform, given=[str(find_places().notebook_path("00"))]

@@ -21,7 +21,7 @@ import pytest
 from click.testing import CliRunner
 from playwright.sync_api import expect
 
-from aurora_lab.cli.authoring.handout import hand_out
+from aurora_lab.cli.authoring.handout import write_handout
 from aurora_lab.cli.main import main
 from aurora_lab.course import notebooks
 from aurora_lab.course.lesson_source import strip_solution_markers
@@ -117,7 +117,7 @@ def id_of(words: str) -> str:
 @further.slow("aurora_lab/cli/learning/points", "aurora_lab/grader/")
 def test_what_was_green_earns_its_point_wherever_it_stands(learner: Learner) -> None:
     """In a handout, which has no solutions."""
-    hand_out(PLACES, learner.folder / "course")
+    write_handout(PLACES, learner.folder / "course")
     first = id_of("import boto3")
     learner.saves(
         {

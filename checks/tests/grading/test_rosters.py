@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.grader.submissions.people import Person, Roster, RosterError, read_roster
+from aurora_lab.grader.submissions.roster import Roster, RosterError, Submitter, read_roster
 
 ROWS = [["Student", "ID", "Email"], ["Smith, Ann", "0042", "ann@x.org"], ["Müller, Jörg", "4711", "jm@x.org"]]
 
@@ -72,13 +72,13 @@ def test_everybody_is_found_in_each_form(tmp_path: Path, form: str, encoding: st
     roster = read(tmp_path, FORMS[form], encoding)
     assert roster.header == ROWS[0]
     people = [
-        Person("smithann"),
-        Person("Ann Smith", "42"),
-        Person("", "0042"),
-        Person("ann"),
-        Person("muellerjoerg"),
+        Submitter("smithann"),
+        Submitter("Ann Smith", "42"),
+        Submitter("", "0042"),
+        Submitter("ann"),
+        Submitter("muellerjoerg"),
     ]
-    assert [roster.row_of(person) for person in people] == [0, 0, 0, 0, 1]
+    assert [roster.find_row(person) for person in people] == [0, 0, 0, 0, 1]
 
 
 @pytest.mark.parametrize(
@@ -99,8 +99,8 @@ def test_everybody_is_found_in_each_form(tmp_path: Path, form: str, encoding: st
 )
 def test_a_header_is_understood_in_other_languages(tmp_path: Path, header: str) -> None:
     roster = read(tmp_path, f"{header};Lesson 05\nAnn;Smith;a@x.org;\nJörg;Müller;j@x.org;\n")
-    assert [roster.name_of(number) for number in (0, 1)] == ["Ann Smith", "Jörg Müller"]
-    assert [roster.row_of(Person(name)) for name in ("Ann Smith", "muellerjoerg", "j", "Müller")] == [
+    assert [roster.display_name(number) for number in (0, 1)] == ["Ann Smith", "Jörg Müller"]
+    assert [roster.find_row(Submitter(name)) for name in ("Ann Smith", "muellerjoerg", "j", "Müller")] == [
         0,
         1,
         1,
@@ -113,15 +113,15 @@ def test_a_header_is_understood_in_other_languages(tmp_path: Path, header: str) 
 def test_a_whole_name_is_known_by_its_words_in_other_languages(tmp_path: Path, header: str) -> None:
     people = "Ann Smith;A;a@x.org;\nMüller, Jörg;B;j@x.org;\nPelé;B;p@x.org;\n"
     roster = read(tmp_path, f"{header};Hands-on with psql\n{people}")
-    assert [roster.row_of(Person(name)) for name in ("smithann", "Jörg Müller", "Pelé")] == [0, 1, 2]
+    assert [roster.find_row(Submitter(name)) for name in ("smithann", "Jörg Müller", "Pelé")] == [0, 1, 2]
     assert roster.roles[3] is None
 
 
 def test_a_name_with_a_comma_needs_no_quotes_where_nothing_else_stands(tmp_path: Path) -> None:
     for people in ("Smith, Ann\nMüller, Jörg\n", '"Smith, Ann"\n"Müller, Jörg ""Jo"""\n'):
         roster = read(tmp_path, f"Name\n{people}")
-        assert roster.row_of(Person("smithann")) == 0
-        assert roster.name_of(0) == "Smith, Ann"
+        assert roster.find_row(Submitter("smithann")) == 0
+        assert roster.display_name(0) == "Smith, Ann"
 
 
 @pytest.mark.parametrize(
@@ -130,7 +130,7 @@ def test_a_name_with_a_comma_needs_no_quotes_where_nothing_else_stands(tmp_path:
 def test_a_name_of_many_words_is_found_in_each_order(written: str) -> None:
     for rows in ([["Anna", "van der Berg"]], [["van der Berg, Anna", ""]]):
         header = ["First name", "Last name"] if rows[0][1] else ["Student", "Section"]
-        assert Roster(header, rows).row_of(Person(written)) == 0
+        assert Roster(header, rows).find_row(Submitter(written)) == 0
 
 
 @pytest.mark.parametrize("text", ["Ann Smith,4711\nBo Lee,4712\n", "Ann,a@x.org\nBo,b@x.org\n", ""])
@@ -143,24 +143,24 @@ def test_a_line_in_windows_letters_does_not_spoil_the_others(tmp_path: Path) -> 
     path = tmp_path / "roster.csv"
     path.write_bytes("Name,ID\nJörg Müller,1\n".encode() + "Zoë Weiß,2\n".encode("cp1252"))
     roster = read_roster(path)
-    assert [roster.name_of(number) for number in (0, 1)] == ["Jörg Müller", "Zoë Weiß"]
+    assert [roster.display_name(number) for number in (0, 1)] == ["Jörg Müller", "Zoë Weiß"]
 
 
 def test_a_number_of_another_list_does_not_win_over_a_name(tmp_path: Path) -> None:
     """Moodle's number for a participant may be somebody else's student number."""
     roster = read(tmp_path, "Name,Student ID\nAnn Smith,4711\nBo Lee,4712\nBo Lee,4713\n")
-    assert roster.row_of(Person("Ann Smith", "4712")) == 0
-    assert roster.row_of(Person("Bo Lee", "4713")) == 2
-    assert roster.row_of(Person("Bo Lee")) is None
-    assert roster.row_of(Person("Participant", "4711")) == 0
+    assert roster.find_row(Submitter("Ann Smith", "4712")) == 0
+    assert roster.find_row(Submitter("Bo Lee", "4713")) == 2
+    assert roster.find_row(Submitter("Bo Lee")) is None
+    assert roster.find_row(Submitter("Participant", "4711")) == 0
 
 
 def test_somebody_in_two_groups_is_one_person(tmp_path: Path) -> None:
     people = "Ann Smith,42,a@x.org,A\nBo Lee,7,b@x.org,A\nAnn Smith,42,,B\nAnn Smith,43,a@x.org,B\n"
     roster = read(tmp_path, f"Name,ID,Email,Group\n{people}")
-    assert roster.people() == [0, 1, 3]
-    assert [roster.all_rows_of(number) for number in roster.people()] == [[0, 2], [1], [3]]
-    assert [roster.row_of(Person("Ann Smith", number)) for number in ("42", "43", "")] == [0, 3, None]
+    assert roster.person_rows() == [0, 1, 3]
+    assert [roster.rows_of_same_person(number) for number in roster.person_rows()] == [[0, 2], [1], [3]]
+    assert [roster.find_row(Submitter("Ann Smith", number)) for number in ("42", "43", "")] == [0, 3, None]
 
 
 @pytest.mark.parametrize(
@@ -173,12 +173,12 @@ def test_somebody_in_two_groups_is_one_person(tmp_path: Path) -> None:
 )
 def test_without_the_same_name_and_id_nobody_is_taken_for_another(tmp_path: Path, people: str) -> None:
     roster = read(tmp_path, f"Name,ID\n{people}")
-    assert [roster.all_rows_of(number) for number in range(3)] == [[0], [1], [2]]
-    assert roster.row_of(Person("Ann Smith")) is None
+    assert [roster.rows_of_same_person(number) for number in range(3)] == [[0], [1], [2]]
+    assert roster.find_row(Submitter("Ann Smith")) is None
 
 
 def test_what_a_learner_was_handed_out_by_stays() -> None:
     """Keys of courses that were handed out by an earlier release."""
     people = [("Ann Smith", "4711"), ("Müller, Jörg", "")]
     roster = Roster(["Name", "ID"], [list(person) for person in people])
-    assert [roster.key_of(number, "autumn")[:8] for number in (0, 1)] == ["f05cbf94", "e4c73a56"]
+    assert [roster.variant_key(number, "autumn")[:8] for number in (0, 1)] == ["f05cbf94", "e4c73a56"]

@@ -20,14 +20,16 @@ from aurora_lab.course.places import find_places
 from aurora_lab.course.plaintext import notebook_to_text, text_to_notebook
 from aurora_lab.grader.grade import Result
 from aurora_lab.grader.report import Submission
-from aurora_lab.grader.submissions.counting import BEST, LAST, counted
-from aurora_lab.grader.submissions.files import File, collect, whose
-from aurora_lab.grader.submissions.gradebook import write_gradebook, write_grades
-from aurora_lab.grader.submissions.kept import Grades, GradesError, digest_of
-from aurora_lab.grader.submissions.people import Learners, Person, RosterError, read_roster
-from aurora_lab.grader.submissions.platforms import write_platforms_file
-from aurora_lab.grader.submissions.results import write_pages
-from aurora_lab.grader.submissions.run import _read
+from aurora_lab.grader.submissions.attribution import identify_submitters
+from aurora_lab.grader.submissions.autograder import write_autograder_results
+from aurora_lab.grader.submissions.discovery import SubmittedFile, collect_submissions
+from aurora_lab.grader.submissions.feedback import write_feedback_pages
+from aurora_lab.grader.submissions.grade_store import GradeStore, GradeStoreError, grading_digest
+from aurora_lab.grader.submissions.gradebook import write_gradebook, write_grades_csv
+from aurora_lab.grader.submissions.learners import LearnerIndex
+from aurora_lab.grader.submissions.roster import RosterError, Submitter, read_roster
+from aurora_lab.grader.submissions.run import _read_notebook
+from aurora_lab.grader.submissions.scoring import BEST_ATTEMPT, LAST_ATTEMPT, compute_final_grades
 
 PLACES = find_places()
 NUMBERS = PLACES.lesson_numbers()
@@ -134,11 +136,14 @@ def test_each_name_that_platforms_give_is_found_and_says_who(tmp_path: Path, zip
         for name in NAMES:
             (top / name).parent.mkdir(parents=True, exist_ok=True)
             (top / name).write_bytes(content(name))
-    found = collect([top / "submissions.zip" if zipped else top], tmp_path)
-    assert found.left_out == {}
+    found = collect_submissions([top / "submissions.zip" if zipped else top], tmp_path)
+    assert found.skipped == {}
     if zipped:
         assert {time.localtime(file.path.stat().st_mtime).tm_year for file in found.files} == {2025}
-    people = {file.below: person.name for file, person in zip(found.files, whose(found.files), strict=True)}
+    people = {
+        file.relative_path: person.name
+        for file, person in zip(found.files, identify_submitters(found.files), strict=True)
+    }
     assert people == NAMES
     assert all(notebooks.decode_text(file.path.read_bytes()) for file in found.files)
 
@@ -152,9 +157,9 @@ def test_a_workshops_folders_say_who_and_hold_only_notebooks(tmp_path: Path) -> 
         (learners / name / "region" / "base.backup").touch()
     given = ([tmp_path], [learners], sorted(learners.glob("*/aurora-lab/05_*.ipynb")))
     for paths in given:
-        found = collect(paths, tmp_path)
-        assert whose(found.files) == [Person("ann"), Person("bo")]
-        assert not found.left_out
+        found = collect_submissions(paths, tmp_path)
+        assert identify_submitters(found.files) == [Submitter("ann"), Submitter("bo")]
+        assert not found.skipped
 
 
 def test_what_is_left_out_is_named(tmp_path: Path) -> None:
@@ -167,9 +172,9 @@ def test_what_is_left_out_is_named(tmp_path: Path) -> None:
         (top / name).write_bytes(b"print(1)")
     (top / "00_link.ipynb").symlink_to("/etc/passwd")
     (top / "elsewhere").symlink_to("/etc")
-    found = collect([top], tmp_path)
+    found = collect_submissions([top], tmp_path)
     assert found.files == []
-    assert {Path(name).name: why.split(" ")[0] for name, why in found.left_out.items()} == {
+    assert {Path(name).name: why.split(" ")[0] for name, why in found.skipped.items()} == {
         "essay.pdf": "it",
         "all.rar": "only",
         "broken.zip": "the",
@@ -197,7 +202,7 @@ def test_cells_with_windows_line_ends_are_read_as_without(tmp_path: Path, suffix
     path.write_bytes(
         (notebooks.dumps(whole) if suffix == ".ipynb" else notebook_to_text(whole, "05")).encode()
     )
-    found = _read(path)
+    found = _read_notebook(path)
     assert not any("\r" in cell.source for cell in found.cells)
     assert suffix == ".py" or [cell.source for cell in found.cells] == plain
 
@@ -243,22 +248,25 @@ def test_a_platforms_gradebook_comes_back_with_the_points(tmp_path: Path) -> Non
         graded("3", "muellerjoerg", 3, "2025-12-31"),
         graded("4", "nobody", 3),
     ]
-    points = counted(Learners(handed_in, roster), BEST)
+    points = compute_final_grades(LearnerIndex(handed_in, roster), BEST_ATTEMPT)
     write_gradebook(tmp_path / "back.csv", roster, points, {"05": "Hands on with psql"})
     lines = list(csv.reader((tmp_path / "back.csv").read_text(encoding="utf-8-sig").splitlines()))
     assert lines[0] == CANVAS.splitlines()[0].split(",")
     assert [line[5] for line in lines[1:]] == ["10", "2", "3", ""]
     assert lines[4][0] == "'=2+5, Bo"
     assert [item.student for item in points if item.row is None] == ["nobody"]
-    last = counted(Learners(handed_in, roster), LAST)
-    assert {item.student: (item.attempt.points, item.tries) for item in last}["Müller, Jörg"] == (1, 2)
+    last = compute_final_grades(LearnerIndex(handed_in, roster), LAST_ATTEMPT)
+    assert {item.student: (item.attempt.points, item.attempt_count) for item in last}["Müller, Jörg"] == (
+        1,
+        2,
+    )
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "cp1252", "utf-16"])
 def test_a_roster_of_another_shape_gets_a_column_for_each_lesson(tmp_path: Path, encoding: str) -> None:
     (tmp_path / "moodle.csv").write_text(MOODLE, encoding=encoding)
     roster = read_roster(tmp_path / "moodle.csv")
-    assert [roster.row_of(Person(name)) for name in ("Jörg Müller", "ann", "smith ann", "ann lee")] == [
+    assert [roster.find_row(Submitter(name)) for name in ("Jörg Müller", "ann", "smith ann", "ann lee")] == [
         1,
         0,
         0,
@@ -267,7 +275,7 @@ def test_a_roster_of_another_shape_gets_a_column_for_each_lesson(tmp_path: Path,
     write_gradebook(
         tmp_path / "back.csv",
         roster,
-        counted(Learners([graded("1", "ann", 2)], roster), BEST),
+        compute_final_grades(LearnerIndex([graded("1", "ann", 2)], roster), BEST_ATTEMPT),
         {"05": "Psql"},
     )
     lines = (tmp_path / "back.csv").read_text(encoding=encoding).splitlines()
@@ -287,25 +295,29 @@ def test_a_roster_that_names_nobody_is_one_sentence(tmp_path: Path) -> None:
 
 
 def test_a_run_adds_to_the_grades_that_are_there(tmp_path: Path) -> None:
-    first = Grades(tmp_path)
+    first = GradeStore(tmp_path)
     for name in ("ann", "bo"):
-        first.add(Submission(name, "", graded(name, name, 1).results, digest=digest_of(name.encode(), "05")))
+        first.add(
+            Submission(name, "", graded(name, name, 1).results, digest=grading_digest(name.encode(), "05"))
+        )
     first.save()
-    second = Grades(tmp_path)
-    same = second.same("ann", b"ann")
+    second = GradeStore(tmp_path)
+    same = second.find_unchanged("ann", b"ann")
     assert same is not None
     assert same.points == 1
-    assert second.same("ann", b"changed") is None
-    assert Grades(tmp_path, anew=True).same("ann", b"ann") is None
+    assert second.find_unchanged("ann", b"changed") is None
+    assert GradeStore(tmp_path, regrade=True).find_unchanged("ann", b"ann") is None
     second.add(graded("ann", "ann", 3))
     second.save()
-    found = {item.name: item for item in Grades(tmp_path).all()}
+    found = {item.name: item for item in GradeStore(tmp_path).all_submissions()}
     assert {name: item.points for name, item in found.items()} == {"ann": 3, "bo": 1}
     assert [attempt.points for attempt in found["ann"].earlier] == [1]
-    assert [item.tries for item in counted(Learners([found["ann"]]), BEST)] == [2]
+    assert [
+        item.attempt_count for item in compute_final_grades(LearnerIndex([found["ann"]]), BEST_ATTEMPT)
+    ] == [2]
     (tmp_path / "grades.json").write_text("{")
-    with pytest.raises(GradesError, match="remove that file"):
-        Grades(tmp_path)
+    with pytest.raises(GradeStoreError, match="remove that file"):
+        GradeStore(tmp_path)
 
 
 def test_the_grades_of_the_first_release_are_taken_up(tmp_path: Path) -> None:
@@ -313,18 +325,18 @@ def test_the_grades_of_the_first_release_are_taken_up(tmp_path: Path) -> None:
     for name in ("student", "student_id", "handed_in", "digest", "earlier"):
         del item[name]
     (tmp_path / "grades.json").write_text(json.dumps([item]))
-    assert [found.points for found in Grades(tmp_path).all()] == [2]
+    assert [found.points for found in GradeStore(tmp_path).all_submissions()] == [2]
 
 
 def test_a_learners_text_stays_text_on_the_page_and_in_the_table(tmp_path: Path) -> None:
     hostile = '=HYPERLINK("x")<script>'
     item = graded("05.ipynb", hostile, 1)
-    learners = Learners([item, graded("b", "Ann", 2)])
-    assert write_pages(tmp_path, learners, counted(learners, BEST)) == 2
+    learners = LearnerIndex([item, graded("b", "Ann", 2)])
+    assert write_feedback_pages(tmp_path, learners, compute_final_grades(learners, BEST_ATTEMPT)) == 2
     page = next(path for path in tmp_path.glob("*.html") if path.stem != "Ann").read_text(encoding="utf-8")
     assert "<script" not in page
     assert "1 of 3 points" in page
-    write_grades(tmp_path / "grades.csv", counted(Learners([item]), BEST))
+    write_grades_csv(tmp_path / "grades.csv", compute_final_grades(LearnerIndex([item]), BEST_ATTEMPT))
     lines = list(csv.reader((tmp_path / "grades.csv").read_text(encoding="utf-8-sig").splitlines()))
     assert lines[1] == [f"'{hostile}", "05", "05.1", "1", "1"]
 
@@ -333,18 +345,20 @@ def test_platforms_get_the_results_in_their_form(tmp_path: Path, monkeypatch: py
     monkeypatch.chdir(tmp_path)
     for name, value in {"CLASSROOM": "c", "OWNER": "ann", "SUBMISSION_TAG": "submit/1"}.items():
         monkeypatch.setenv(name, value)
-    result = json.loads(write_platforms_file("classroom50", [graded("a", "ann", 2)]).read_text())
+    result = json.loads(write_autograder_results("classroom50", [graded("a", "ann", 2)]).read_text())
     assert (result["schema"], result["owner"], result["score"], result["max-score"]) == (
         *("classroom50/result/v1", "ann"),
         *(2, 3),
     )
     assert [test["passed"] for test in result["tests"]] == [True, True, False]
-    results = json.loads(write_platforms_file("gradescope", [graded("a", "ann", 2)]).read_text())
+    results = json.loads(write_autograder_results("gradescope", [graded("a", "ann", 2)]).read_text())
     assert (results["score"], [test["max_score"] for test in results["tests"]]) == (2, [1, 1, 1])
 
 
 def test_a_file_that_says_nothing_of_a_learner_has_none() -> None:
-    assert whose([File("05_a.ipynb", Path("05_a.ipynb"), "05_hands_on_psql.ipynb")]) == [Person("")]
+    assert identify_submitters(
+        [SubmittedFile("05_a.ipynb", Path("05_a.ipynb"), "05_hands_on_psql.ipynb")]
+    ) == [Submitter("")]
 
 
 @pytest.mark.parametrize("empty", [[], None, ""])

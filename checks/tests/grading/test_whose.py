@@ -10,11 +10,12 @@ from zipfile import ZipFile
 
 import pytest
 
-from aurora_lab.grader.submissions.files import File, collect, is_late, whose
-from aurora_lab.grader.submissions.people import Roster
+from aurora_lab.grader.submissions.attribution import identify_submitters, is_late
+from aurora_lab.grader.submissions.discovery import SubmittedFile, collect_submissions
+from aurora_lab.grader.submissions.roster import Roster
 
 
-def files(folder: Path, names: Sequence[str], given: str = "*", at: str = ".") -> list[File]:
+def files(folder: Path, names: Sequence[str], given: str = "*", at: str = ".") -> list[SubmittedFile]:
     """Notebooks below `folder`, some in zips, as a grader names them who stands in the folder `at`."""
     top = folder / "class"
     for name in names:
@@ -31,7 +32,7 @@ def files(folder: Path, names: Sequence[str], given: str = "*", at: str = ".") -
     os.chdir(top / at)
     try:
         paths = [Path()] if given == "." else sorted(Path().glob(given))
-        return collect(paths, folder / "scratch").files
+        return collect_submissions(paths, folder / "scratch").files
     finally:
         os.chdir(before)
 
@@ -116,12 +117,12 @@ PLACES = {
 @pytest.mark.parametrize("place", PLACES)
 def test_a_path_says_who(tmp_path: Path, place: str) -> None:
     names, given, people = PLACES[place]
-    assert [person.name for person in whose(files(tmp_path, names, given))] == people
+    assert [person.name for person in identify_submitters(files(tmp_path, names, given))] == people
 
 
 @pytest.mark.parametrize("folder", [MOODLE, ILIAS, "smithann_4711_98765_work"])
 def test_the_folders_count_around_a_file_that_is_graded_from_inside(tmp_path: Path, folder: str) -> None:
-    (person,) = whose(files(tmp_path, [f"{folder}/05.ipynb"], "05.ipynb", at=folder))
+    (person,) = identify_submitters(files(tmp_path, [f"{folder}/05.ipynb"], "05.ipynb", at=folder))
     assert person.name in ("Ann Smith", "smithann")
 
 
@@ -133,14 +134,16 @@ def test_the_roster_finds_names_that_stand_anywhere(tmp_path: Path) -> None:
         "asmith.ipynb",
         "Thursday/x/5.ipynb",
     ]
-    found = whose(files(tmp_path, names, "."), roster)
-    assert [roster.row_of(person) for person in found] == [1, 0, 0, None]
+    found = identify_submitters(files(tmp_path, names, "."), roster)
+    assert [roster.find_row(person) for person in found] == [1, 0, 0, None]
 
 
 def test_the_roster_finds_names_with_dots_and_of_copies(tmp_path: Path) -> None:
     roster = Roster(["Name", "Email"], [["Ann Smith", "ann@x.org"], ["Ann Lee", "al@x.org"]])
     names = ["Copy of 05_hands_on_psql - Ann Smith.ipynb", "ann.lee.ipynb"]
-    assert [roster.row_of(person) for person in whose(files(tmp_path, names, "."), roster)] == [0, 1]
+    assert [
+        roster.find_row(person) for person in identify_submitters(files(tmp_path, names, "."), roster)
+    ] == [0, 1]
 
 
 @pytest.mark.parametrize("is_zipped", [False, True])
@@ -164,31 +167,35 @@ def test_files_are_recognized_by_their_contents(tmp_path: Path, is_zipped: bool)
         given.mkdir()
         for name, content in contents.items():
             (given / name).write_bytes(content)
-    found = collect([given], tmp_path)
-    is_text = {file.below: file.path.suffix == ".py" for file in found.files}
+    found = collect_submissions([given], tmp_path)
+    is_text = {file.relative_path: file.path.suffix == ".py" for file in found.files}
     notebooks = ("ann.ipynb.bin", "emil", "bo.txt", "cy.smith", "di", "gus.bin/work")
     assert is_text == {**dict.fromkeys(notebooks, False), "fay.py.txt": True}
-    assert {Path(name).name for name in found.left_out} == {"essay.docx", "Makefile"}
+    assert {Path(name).name for name in found.skipped} == {"essay.docx", "Makefile"}
 
 
 def test_the_roster_parts_an_assignments_name_from_a_learners(tmp_path: Path) -> None:
     roster = Roster(["Name", "Username"], [["Al Smith", "smith"], ["Bo Smith", "b_smith"]])
     names = [f"05_psql_{name}_attempt_2026-12-01-18-00-00_05.ipynb" for name in ("b_smith", "smith")]
-    assert [roster.row_of(person) for person in whose(files(tmp_path, names, "."), roster)] == [1, 0]
+    assert [
+        roster.find_row(person) for person in identify_submitters(files(tmp_path, names, "."), roster)
+    ] == [1, 0]
 
 
 def test_moodle_puts_groups_before_names(tmp_path: Path) -> None:
     roster = Roster(["Name"], [["Ann Smith"], ["Bo Lee-Roe"], ["Cy Fox"]])
     groups = {"Default group-Ann Smith": 0, "A-1-Bo Lee-Roe": 1, "A-1-Di Day": None}
     names = [f"{name}_{number}_assignsubmission_file/05.ipynb" for number, name in enumerate(groups)]
-    found = whose(files(tmp_path, names, "."), roster)
-    assert {person.name: roster.row_of(person) for person in found} == {
+    found = identify_submitters(files(tmp_path, names, "."), roster)
+    assert {person.name: roster.find_row(person) for person in found} == {
         "Ann Smith": 0,
         "Bo Lee-Roe": 1,
         "A-1-Di Day": None,
     }
-    (alone,) = whose([File("", Path(), "Mary-Cy Fox_7_assignsubmission_file/05.ipynb")], roster)
-    assert roster.row_of(alone) is None
+    (alone,) = identify_submitters(
+        [SubmittedFile("", Path(), "Mary-Cy Fox_7_assignsubmission_file/05.ipynb")], roster
+    )
+    assert roster.find_row(alone) is None
 
 
 def test_what_came_late_is_known(tmp_path: Path) -> None:

@@ -17,7 +17,7 @@ import pytest
 
 from aurora_lab.emulator.dataplane.mysql.template import MySqlTemplate
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, MYSQL_VERSIONS, major_version
-from aurora_lab.testing.drill.evidence import WATCHER
+from aurora_lab.testing.drill.recorder import RECORDER_USER
 from support import further
 from support.mysql_cluster import MASTER, MySqlCluster, mysql_ground
 from support.waiting import eventually
@@ -300,10 +300,14 @@ def test_the_global_read_lock_is_refused(new: MySqlCluster) -> None:
 
 
 def test_the_drill_gets_the_global_read_lock(new: MySqlCluster) -> None:
-    run(new, f"CREATE USER {WATCHER} IDENTIFIED BY 'of-the-drill-7'", f"GRANT RELOAD ON *.* TO {WATCHER}")
-    login = {"user": WATCHER, "password": "of-the-drill-7", "database": None}
+    run(
+        new,
+        f"CREATE USER {RECORDER_USER} IDENTIFIED BY 'of-the-drill-7'",
+        f"GRANT RELOAD ON *.* TO {RECORDER_USER}",
+    )
+    login = {"user": RECORDER_USER, "password": "of-the-drill-7", "database": None}
     assert new.ask(new.one, "FLUSH TABLES WITH READ LOCK", **login) == []
-    run(new, f"DROP USER {WATCHER}")
+    run(new, f"DROP USER {RECORDER_USER}")
 
 
 def test_a_session_sets_its_binlog_format(new: MySqlCluster) -> None:

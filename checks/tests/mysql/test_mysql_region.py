@@ -22,9 +22,9 @@ from sqlalchemy import create_engine, text
 from aurora_lab.emulator.client.client import endpoint_ip_addresses
 from aurora_lab.emulator.runtime.mysql.binaries import ensure_mysql_binaries
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, aurora_version_number
-from aurora_lab.testing.cluster import MYSQL, create
-from aurora_lab.testing.local_names import LocalNames
-from aurora_lab.testing.names import found_by_name
+from aurora_lab.testing.cluster import MYSQL, create_cluster
+from aurora_lab.testing.name_resolution import resolvable_endpoints
+from aurora_lab.testing.resolver import EndpointResolver
 from support import further
 from support.local_region import MASTER, PASSWORD, LocalRegion, local_region, unique
 from support.small_cluster import Ground
@@ -39,7 +39,7 @@ COUNT = "SELECT COUNT(*) FROM notes"
 def region(ground: Ground) -> Iterator[LocalRegion]:  # noqa: ARG001 - it skips where there is no MySQL
     with (
         local_region(scale=30.0) as found,
-        patch("socket.getaddrinfo", LocalNames(found.home, socket.getaddrinfo)),
+        patch("socket.getaddrinfo", EndpointResolver(found.home, socket.getaddrinfo)),
     ):
         yield found
 
@@ -122,7 +122,7 @@ def test_programs_of_all_kinds_connect_unchanged(region: LocalRegion, shop: str)
         with create_engine(address).connect() as session:
             assert session.execute(text("SELECT :word"), {"word": "é'🍕"}).scalar() == "é'🍕"
     # `mysql` has the system look up the name.
-    with found_by_name(endpoint_ip_addresses(region.home), os.environ) as way:
+    with resolvable_endpoints(endpoint_ip_addresses(region.home), os.environ) as way:
         program = [
             str(ensure_mysql_binaries(DEFAULT_VERSION).path("mysql")),
             "--ssl-mode=VERIFY_IDENTITY",
@@ -139,9 +139,9 @@ def test_programs_of_all_kinds_connect_unchanged(region: LocalRegion, shop: str)
             "-e",
             "SELECT AURORA_VERSION()",
         ]
-        environment = {**os.environ, **way.settings, "MYSQL_PWD": PASSWORD}
+        environment = {**os.environ, **way.variables, "MYSQL_PWD": PASSWORD}
         done = subprocess.run(
-            [*way.prefix, *program, *options],
+            [*way.command_prefix, *program, *options],
             env=environment,
             capture_output=True,
             text=True,
@@ -158,7 +158,7 @@ def test_a_client_without_tls_is_refused(region: LocalRegion, shop: str) -> None
 
 
 def test_a_programs_cluster_takes_clients_without_tls(region: LocalRegion) -> None:
-    made = create(region.home, unique("my"), 0, engine=MYSQL, database="shop")
+    made = create_cluster(region.home, unique("my"), 0, engine=MYSQL, database="shop")
     made.connect(ssl_disabled=True).close()
 
 

@@ -50,10 +50,12 @@ def free_ports(count: int) -> list[int]:
 def cluster(program: ModuleType) -> Iterator[ProgramCluster]:
     folder = short_folder()
     home = Home(folder / "home")
-    made: ProgramCluster = program.wanted(home, LOGIN)
+    made: ProgramCluster = program.cluster_from_environment(home, LOGIN)
     try:
-        program.start(home, made.name)
-        program.create(made, program.parameters(["postgres", "-c", "fsync=off", "-c", "max_connections=77"]))
+        program.start_region(home, made.name)
+        program.create_cluster(
+            made, program.parse_parameters(["postgres", "-c", "fsync=off", "-c", "max_connections=77"])
+        )
         yield made
     finally:
         client.stop_region(home)
@@ -107,8 +109,8 @@ def test_web_pages_are_refused_there_too(program: ModuleType) -> None:
 def test_what_it_does_not_understand_is_one_sentence(program: ModuleType) -> None:
     for wrong in (["-c"], ["-c", "max_connections"], ["--port", "9"], ["bash"]):
         with pytest.raises(ValueError, match="Set parameters with `-c NAME=VALUE`"):
-            program.parameters(wrong)
-    assert program.parameters([]) == {}
+            program.parse_parameters(wrong)
+    assert program.parse_parameters([]) == {}
 
 
 def test_the_tag_is_the_version() -> None:

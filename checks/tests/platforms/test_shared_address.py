@@ -13,8 +13,8 @@ from aurora_lab.emulator.endpoints import addresses, names
 from aurora_lab.emulator.endpoints.certificates import CertificateAuthority
 from aurora_lab.emulator.endpoints.dns import Record, Resolver, Zone
 from aurora_lab.emulator.endpoints.router import Router
-from aurora_lab.testing import local_names
-from aurora_lab.testing.redirects import redirected
+from aurora_lab.testing import resolver
+from aurora_lab.testing.port_redirects import apply_port_redirect
 
 DNS_ID, REGION = "c7tj4example", "us-west-2"
 WRITER = names.cluster_endpoint("school", DNS_ID, REGION)
@@ -36,7 +36,7 @@ POSTGRESQL = names.cluster_endpoint("shop", DNS_ID, REGION)
 )
 def test_mysql_gets_the_endpoints_own_port(typed: str, variable: str, expected: str) -> None:
     environment = {"MYSQL_TCP_PORT": variable} if variable else {}
-    assert redirected(typed.split(), {"db": (3306, 50000)}, environment) == expected.split()
+    assert apply_port_redirect(typed.split(), {"db": (3306, 50000)}, environment) == expected.split()
 
 
 def test_python_resolves_the_public_port_to_the_current_own_one(
@@ -44,9 +44,9 @@ def test_python_resolves_the_public_port_to_the_current_own_one(
 ) -> None:
     home, redirects = Home(tmp_path), {READER: (3306, 50000)}
     home.write_info(RegionInfo(1, 4566, "127.0.0.1", 5432, "token", REGION, "embedded"))
-    monkeypatch.setattr(local_names, "endpoint_ip_addresses", lambda *_: {READER: "127.0.0.1"})
-    monkeypatch.setattr(local_names, "endpoint_redirects", lambda *_: redirects)
-    resolve = local_names.LocalNames(home, lambda host, port: (host, port))
+    monkeypatch.setattr(resolver, "endpoint_ip_addresses", lambda *_: {READER: "127.0.0.1"})
+    monkeypatch.setattr(resolver, "fetch_port_redirects", lambda *_: redirects)
+    resolve = resolver.EndpointResolver(home, lambda host, port: (host, port))
     assert resolve(READER, 3306) == ("127.0.0.1", 50000)
     assert resolve(READER, 3307) == ("127.0.0.1", 3307)
     redirects[READER] = (3306, 50001)

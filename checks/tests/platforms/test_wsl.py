@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.cli.learning.jupyter import _windows_subsystem
+from aurora_lab.cli.learning.jupyter import _is_wsl
 
 
 @pytest.mark.parametrize(
@@ -14,8 +14,8 @@ from aurora_lab.cli.learning.jupyter import _windows_subsystem
 )
 def test_wsl_is_detected_with_and_without_systemd(tmp_path: Path, name: str, expected: bool) -> None:
     (tmp_path / name).touch()
-    assert _windows_subsystem(tmp_path) is expected
+    assert _is_wsl(tmp_path) is expected
 
 
 def test_system_without_binfmt_misc_is_no_wsl(tmp_path: Path) -> None:
-    assert not _windows_subsystem(tmp_path / "missing")
+    assert not _is_wsl(tmp_path / "missing")

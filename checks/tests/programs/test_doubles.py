@@ -6,7 +6,8 @@ from typing import cast
 
 import pytest
 
-from aurora_lab.testing.drill.evidence import Recorder, Row, doubles
+from aurora_lab.testing.drill.duplicates import count_duplicate_transactions
+from aurora_lab.testing.drill.recorder import Recorder, RowChange
 
 
 class Stored:
@@ -14,17 +15,17 @@ class Stored:
 
     def __init__(self, *customers: int) -> None:
         self._rows = [
-            Row(str(number), "orders", "INSERT", None, {"id": number, "customer": customer})
+            RowChange(str(number), "orders", "INSERT", None, {"id": number, "customer": customer})
             for number, customer in enumerate(customers)
         ]
 
-    def rows(self, _moment: float, *, earlier: bool = False) -> list[Row]:
+    def row_changes(self, _moment: float, *, earlier: bool = False) -> list[RowChange]:
         return [] if earlier else self._rows
 
-    def volatile(self, _tables: list[str]) -> set[tuple[str, str]]:
+    def volatile_columns(self, _tables: list[str]) -> set[tuple[str, str]]:
         return {("orders", "id")}
 
-    def unique(self, _tables: list[str]) -> list[tuple[str, list[str]]]:
+    def unique_indexes(self, _tables: list[str]) -> list[tuple[str, list[str]]]:
         return [("orders", ["id"])]
 
 
@@ -38,4 +39,4 @@ class Stored:
     ],
 )
 def test_only_what_is_rare_is_a_retry(customers: list[int], twice: int | None) -> None:
-    assert doubles(cast(Recorder, Stored(*customers)), {"5"}, 0.0) == twice
+    assert count_duplicate_transactions(cast(Recorder, Stored(*customers)), {"5"}, 0.0) == twice

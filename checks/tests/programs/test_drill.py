@@ -15,11 +15,11 @@ from click.testing import CliRunner
 
 from aurora_lab.cli import drill as command
 from aurora_lab.testing.drill import report
-from aurora_lab.testing.drill.findings import MISTAKES, Limits, Outcome, judge, new_error
-from aurora_lab.testing.drill.incidents import INCIDENTS, Incident, Scene, Strike
-from aurora_lab.testing.drill.output import last_words
-from aurora_lab.testing.drill.reads import tables_in
-from aurora_lab.testing.drill.run import MORE_STRIKES, another_strike
+from aurora_lab.testing.drill.findings import MISTAKES, Limits, Outcome, last_new_error, record_mistakes
+from aurora_lab.testing.drill.incidents import INCIDENTS, FaultInjector, Incident, IncidentContext
+from aurora_lab.testing.drill.output import find_exit_message
+from aurora_lab.testing.drill.reads import tables_in_select
+from aurora_lab.testing.drill.run import MAX_EXTRA_INJECTIONS, needs_another_injection
 from support import further
 
 DRILL = (sys.executable, "-m", "aurora_lab.cli", "drill")
@@ -257,8 +257,8 @@ def test_workers_that_ended_are_told_from_a_pool_that_needs_fewer(
 def test_an_incident_that_goes_wrong_costs_no_other_result(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def strike(error: BaseException) -> Strike:
-        def fails(_scene: Scene) -> Iterator[None]:
+    def strike(error: BaseException) -> FaultInjector:
+        def fails(_scene: IncidentContext) -> Iterator[None]:
             raise error
 
         return fails
@@ -310,19 +310,19 @@ def test_a_program_that_never_writes_is_no_use(tmp_path: Path, source: str, why:
         pytest.param([3, 2, 2, 2, 2, 2], 2, 3, id="one is gone"),
         pytest.param([5, 4, 4, 3, 2, 2, 2, 2], 2, 6, id="one after the other"),
         pytest.param([3, 2, 1], 1, 1, id="only one is asked for"),
-        pytest.param(range(99, 0, -1), 2, 2 + MORE_STRIKES, id="very many workers"),
+        pytest.param(range(99, 0, -1), 2, 2 + MAX_EXTRA_INJECTIONS, id="very many workers"),
     ],
 )
 def test_strikes_go_on_while_workers_end(writing: list[int], wanted: int, strikes: int) -> None:
     done: list[Outcome] = []
-    while another_strike(done, wanted):
+    while needs_another_injection(done, wanted):
         done.append(outcome(sessions_before=writing[len(done)], sessions_after=writing[len(done) + 1]))
     assert len(done) == strikes
 
 
 def outcome(**seen: object) -> Outcome:
     found = Outcome("failover", "the writer failed over", away=1.0, gap=1.2, **seen)
-    judge(found, Limits())
+    record_mistakes(found, Limits())
     return found
 
 
@@ -349,7 +349,7 @@ def outcome(**seen: object) -> Outcome:
 def test_each_mistake_has_its_name(seen: dict[str, object], mistakes: list[str]) -> None:
     found = outcome(**seen)
     assert found.mistakes == mistakes
-    assert len(found.sentence) > 20
+    assert len(found.summary) > 20
 
 
 @pytest.mark.parametrize(
@@ -366,7 +366,7 @@ def test_each_mistake_has_its_name(seen: dict[str, object], mistakes: list[str])
     ],
 )
 def test_which_tables_a_statement_reads(statement: str, tables: set[str]) -> None:
-    assert tables_in(statement) == tables
+    assert tables_in_select(statement) == tables
 
 
 def test_what_a_program_said_last_is_its_last_error() -> None:
@@ -377,18 +377,18 @@ def test_what_a_program_said_last_is_its_last_error() -> None:
         "",
         "Node.js v20.20.2",
     ]
-    assert last_words(node) == "Error: Connection terminated"
-    assert last_words(["bye", " "]) == "bye"
-    assert last_words([]) == ""
-    assert last_words(["DBD::Pg::db do failed: closed", " at worker.pm line 28."]).startswith("DBD")
-    assert last_words(["no more input", " at worker.pm line 28."]) == "no more input"
+    assert find_exit_message(node) == "Error: Connection terminated"
+    assert find_exit_message(["bye", " "]) == "bye"
+    assert find_exit_message([]) == ""
+    assert find_exit_message(["DBD::Pg::db do failed: closed", " at worker.pm line 28."]).startswith("DBD")
+    assert find_exit_message(["no more input", " at worker.pm line 28."]) == "no more input"
 
 
 @pytest.mark.parametrize(
     "line", ["Error: read ECONNRESET", "Error: write EPIPE", "Error: read ETIMEDOUT", "error: unexpected EOF"]
 )
 def test_an_error_of_a_connection_is_known_by_its_code(line: str) -> None:
-    assert new_error([line, "error: no such user"], []) == line
+    assert last_new_error([line, "error: no such user"], []) == line
 
 
 def test_every_mistake_can_be_said() -> None:
@@ -396,20 +396,20 @@ def test_every_mistake_can_be_said() -> None:
         exit_code=1, lost=["orders 7"], twice=2, refused_writes=1, refused_logins=1, last_line="Oh!"
     )
     for mistake in MISTAKES.values():
-        seen, advice = mistake.say(worst).split("\n")
+        seen, advice = mistake.describe(worst).split("\n")
         assert min(len(seen), len(advice)) > 20
         assert "exercise" not in advice  # a team has none
 
 
 def test_a_report_for_ci_holds_whatever_a_program_prints() -> None:
     found = outcome(exit_code=1, last_line="\x1b[31m<Error> & \x00 more\x1b[0m")
-    (failure,) = ElementTree.fromstring(report.as_junit([found], 1)).iter("failure")
+    (failure,) = ElementTree.fromstring(report.build_junit_report([found], 1)).iter("failure")
     assert "[31m<Error> &  more" in str(failure.get("message"))
 
 
 def test_the_picture_shows_when_nothing_was_stored() -> None:
-    assert report.picture([4, 8, 0, 0, 1]) == "▄█··▁"
-    assert report.picture([0]) == "·"
+    assert report.format_sparkline([4, 8, 0, 0, 1]) == "▄█··▁"
+    assert report.format_sparkline([0]) == "·"
 
 
 def test_the_list_names_all_incidents() -> None:

@@ -12,16 +12,16 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.cli.drill import PARAMETERS
-from aurora_lab.testing.cluster import MYSQL, MySqlCluster, own_cluster
-from aurora_lab.testing.drill import evidence
-from aurora_lab.testing.drill.binlog import Binlog, value_of
+from aurora_lab.cli.drill import CLUSTER_PARAMETERS
+from aurora_lab.testing.cluster import MYSQL, MySqlCluster, temporary_cluster
+from aurora_lab.testing.connection_env import build_program_environment
+from aurora_lab.testing.drill import lost_writes
+from aurora_lab.testing.drill.binlog import BinlogRecorder, parse_column_value
 from aurora_lab.testing.drill.findings import Limits
 from aurora_lab.testing.drill.incidents import INCIDENTS
-from aurora_lab.testing.drill.program import Claim, Program
+from aurora_lab.testing.drill.program import ConfirmedWrite, ProgramUnderTest
 from aurora_lab.testing.drill.run import Drill
-from aurora_lab.testing.names import found_by_name
-from aurora_lab.testing.settings import environment
+from aurora_lab.testing.name_resolution import resolvable_endpoints
 from support.mysql_cluster import mysql_runtime
 
 ORDERS = "CREATE TABLE orders (id int PRIMARY KEY, item text)"
@@ -92,16 +92,18 @@ with_a_server = pytest.mark.ci("the drill on MySQL", unless="aurora_lab/testing/
 @pytest.fixture(scope="module")
 def whole_cluster() -> Iterator[Any]:
     mysql_runtime()
-    with own_cluster("drill", 1, engine=MYSQL, database="app", parameters=PARAMETERS[MYSQL]) as found:
+    with temporary_cluster(
+        "drill", 1, engine=MYSQL, database="app", parameters=CLUSTER_PARAMETERS[MYSQL]
+    ) as found:
         yield found
 
 
 @pytest.fixture
 def cluster(whole_cluster: MySqlCluster) -> MySqlCluster:
     """The cluster, with a fresh database."""
-    whole_cluster.wait()
+    whole_cluster.wait_until_healthy()
     for statement in ("DROP DATABASE app", "CREATE DATABASE app"):
-        whole_cluster.administrate(whole_cluster.roles()[0], statement)
+        whole_cluster.execute_as_admin(whole_cluster.writer_and_readers()[0], statement)
     return whole_cluster
 
 
@@ -117,7 +119,7 @@ def cluster(whole_cluster: MySqlCluster) -> MySqlCluster:
     ],
 )
 def test_values_are_read_as_mysqlbinlog_prints_them(printed: str, value: object) -> None:
-    assert value_of(printed) == value
+    assert parse_column_value(printed) == value
 
 
 @with_a_server
@@ -135,13 +137,13 @@ def test_values_are_read_as_mysqlbinlog_prints_them(printed: str, value: object)
     ids=lambda statements: statements[0] if statements else "nothing",
 )
 def test_a_row_counts_that_has_ever_been_stored(cluster: MySqlCluster, then: list[str]) -> None:
-    recorder = Binlog(cluster)
+    recorder = BinlogRecorder(cluster)
     recorder.start()
     with closing(cluster.connect()) as program, program.cursor() as cursor:
         for statement in (ORDERS, STORE, "BEGIN", "INSERT INTO orders (id) VALUES (14)", "ROLLBACK", *then):
             cursor.execute(statement)
-    claims = [Claim(time.time(), "orders", key) for key in ("11", "12", "13", "14")]
-    assert evidence.Confirmed(recorder).look(claims) == (["orders 14"], [])
+    claims = [ConfirmedWrite(time.time(), "orders", key) for key in ("11", "12", "13", "14")]
+    assert lost_writes.LostWriteDetector(recorder).find_lost_rows(claims) == (["orders 14"], [])
 
 
 @with_a_server
@@ -159,12 +161,12 @@ def test_a_row_counts_that_has_ever_been_stored(cluster: MySqlCluster, then: lis
     ],
 )
 def test_the_verdict_is_true(cluster: MySqlCluster, changes: str, incident: str, mistakes: list[str]) -> None:
-    variables, printed = environment(cluster, os.environ), io.StringIO()
-    with found_by_name(cluster.addresses(), variables) as way:
-        program = Program([sys.executable, "-c", SHOP.replace("{changes}", changes)], variables, way, printed)
-        drill = Drill(cluster, program, Limits(), 1, strikes=5 if mistakes else 1, reads=True)
+    variables, printed = build_program_environment(cluster, os.environ), io.StringIO()
+    with resolvable_endpoints(cluster.endpoint_addresses(), variables) as way:
+        program = ProgramUnderTest(
+            [sys.executable, "-c", SHOP.replace("{changes}", changes)], variables, way, printed
+        )
+        drill = Drill(cluster, program, Limits(), 1, repeats=5 if mistakes else 1, check_reads=True)
         (outcome,) = drill.run([each for each in INCIDENTS if each.name == incident])
-    assert (outcome.skipped, outcome.mistakes) == ("", mistakes), (
-        outcome.sentence + printed.getvalue()[-1000:]
-    )
-    assert "pg_" not in " ".join([outcome.sentence, *outcome.examples])
+    assert (outcome.skipped, outcome.mistakes) == ("", mistakes), outcome.summary + printed.getvalue()[-1000:]
+    assert "pg_" not in " ".join([outcome.summary, *outcome.examples])

@@ -22,7 +22,7 @@ from aws_advanced_python_wrapper import AwsWrapperConnection, release_resources
 from aws_advanced_python_wrapper.errors import FailoverSuccessError
 from sqlalchemy.ext.asyncio import create_async_engine
 
-from aurora_lab.testing.fixtures import RUN, Aurora, Run
+from aurora_lab.testing.fixtures import STATE_KEY, Aurora, PluginState
 from support.mysql_cluster import mysql_runtime
 from support.running import ran
 from support.waiting import eventually
@@ -32,24 +32,24 @@ NOTE = "INSERT INTO note VALUES (%s)"
 
 
 @pytest.fixture(scope="module", autouse=True)
-def run(pytestconfig: pytest.Config) -> Iterator[Run]:
+def run(pytestconfig: pytest.Config) -> Iterator[PluginState]:
     """Its clusters end with this file, where the plugin's own would end with the run."""
-    usual = pytestconfig.stash[RUN]
-    with closing(Run(pytestconfig, None)) as own:
-        pytestconfig.stash[RUN] = own
+    usual = pytestconfig.stash[STATE_KEY]
+    with closing(PluginState(pytestconfig, None)) as own:
+        pytestconfig.stash[STATE_KEY] = own
         yield own
-    pytestconfig.stash[RUN] = usual
+    pytestconfig.stash[STATE_KEY] = usual
 
 
 @pytest.fixture
-def aurora(run: Run) -> Aurora:
-    return run.auroras["aurora"]
+def aurora(run: PluginState) -> Aurora:
+    return run.fixture_values["aurora"]
 
 
 @pytest.fixture
-def aurora_mysql(run: Run) -> Aurora:
+def aurora_mysql(run: PluginState) -> Aurora:
     mysql_runtime()
-    return run.auroras["aurora_mysql"]
+    return run.fixture_values["aurora_mysql"]
 
 
 @pytest.fixture
@@ -120,11 +120,11 @@ def test_the_url_in_pieces(aurora: Aurora) -> None:
         assert connection.execute(READS).fetchone() == (True,)
 
 
-def test_each_test_has_an_empty_database(run: Run) -> None:
-    aurora = run.auroras["aurora"]
+def test_each_test_has_an_empty_database(run: PluginState) -> None:
+    aurora = run.fixture_values["aurora"]
     with ExitStack() as left_open:
         for _ in range(2):
-            with run.loans["aurora"].test(()):
+            with run.lease_managers["aurora"].test(()):
                 connection = left_open.enter_context(psycopg.connect(aurora.url, autocommit=True))
                 connection.execute("CREATE TABLE note (id int)")
                 there = connection.execute("SELECT datname FROM pg_database WHERE datname LIKE 'test%'")
@@ -251,16 +251,16 @@ def test_the_driver_of_aws_follows_a_failover(aurora: Aurora) -> None:
 
 
 def test_after_a_test_that_broke_the_cluster_the_next_one_has_a_whole_one(
-    run: Run,
+    run: PluginState,
 ) -> None:
-    aurora = run.auroras["aurora"]
-    with run.loans["aurora"].test(()):
+    aurora = run.fixture_values["aurora"]
+    with run.lease_managers["aurora"].test(()):
         old = aurora.endpoint
         (cluster,) = aurora.rds.describe_db_clusters()["DBClusters"]
         for member in cluster["DBClusterMembers"]:
             if not member["IsClusterWriter"]:
                 aurora.rds.delete_db_instance(DBInstanceIdentifier=member["DBInstanceIdentifier"])
-    with run.loans["aurora"].test(()):
+    with run.lease_managers["aurora"].test(()):
         assert by_psycopg(aurora.reader_url)
         assert aurora.endpoint != old
 

@@ -13,9 +13,9 @@ import psutil
 import pytest
 
 from aurora_lab.emulator.client import client
-from aurora_lab.testing.cluster import ProgramCluster, own_cluster
-from aurora_lab.testing.names import found_by_name
-from aurora_lab.testing.settings import environment, url_of
+from aurora_lab.testing.cluster import ProgramCluster, temporary_cluster
+from aurora_lab.testing.connection_env import build_database_url, build_program_environment
+from aurora_lab.testing.name_resolution import resolvable_endpoints
 from support import further
 from support.running import ran
 from support.waiting import eventually
@@ -208,17 +208,21 @@ def test_each_worker_of_xdist_breaks_a_cluster_of_its_own(tmp_path: Path) -> Non
 @pytest.fixture(scope="module")
 def on_aws() -> Iterator[ProgramCluster]:
     """A cluster that a run knows only by its URL, and by AWS's API."""
-    with own_cluster("shop", 1) as cluster:
+    with temporary_cluster("shop", 1) as cluster:
         # A test may not see its database on the reader at once.
         client.call_lab_api(cluster.home, "replica-lag", {"milliseconds": 500})
         yield cluster
 
 
 def test_the_same_tests_run_on_a_cluster_by_its_url(tmp_path: Path, on_aws: ProgramCluster) -> None:
-    url = url_of(on_aws.login, (on_aws.endpoint, on_aws.port))
-    aws = {name: value for name, value in environment(on_aws, {}).items() if name.startswith("AWS_")}
-    with found_by_name(on_aws.addresses(), os.environ) as way:
-        said = run(tmp_path, ON_AWS, "--aurora-url", url, within=way.prefix, **aws, **way.settings)
+    url = build_database_url(on_aws.login, (on_aws.endpoint, on_aws.port))
+    aws = {
+        name: value
+        for name, value in build_program_environment(on_aws, {}).items()
+        if name.startswith("AWS_")
+    }
+    with resolvable_endpoints(on_aws.endpoint_addresses(), os.environ) as way:
+        said = run(tmp_path, ON_AWS, "--aurora-url", url, within=way.command_prefix, **aws, **way.variables)
     assert "3 passed, 2 skipped" in said, said
     assert "nobody can stop the DNS of AWS" in said
     left = "SELECT datname FROM pg_database UNION SELECT rolname FROM pg_roles"

@@ -17,13 +17,13 @@ import psycopg
 import pytest
 
 from aurora_lab.emulator.runtime.binaries import client_bin_folder
-from aurora_lab.testing.cluster import ProgramCluster, own_cluster
-from aurora_lab.testing.drill import evidence, triggers
-from aurora_lab.testing.drill.evidence import Confirmed
-from aurora_lab.testing.drill.program import Claim
-from aurora_lab.testing.drill.triggers import Triggers
-from aurora_lab.testing.own_region import info_of
-from aurora_lab.testing.settings import environment
+from aurora_lab.testing.cluster import ProgramCluster, temporary_cluster
+from aurora_lab.testing.connection_env import build_program_environment
+from aurora_lab.testing.drill import duplicates, lost_writes, triggers
+from aurora_lab.testing.drill.lost_writes import LostWriteDetector
+from aurora_lab.testing.drill.program import ConfirmedWrite
+from aurora_lab.testing.drill.triggers import TriggerRecorder
+from aurora_lab.testing.temporary_region import require_region_info
 from support import further
 
 Session = psycopg.Connection[Any]
@@ -36,7 +36,7 @@ STORE = "INSERT INTO orders (id) VALUES (11), (12), (13)"
 
 @pytest.fixture(scope="module")
 def whole_cluster() -> Iterator[ProgramCluster]:
-    with own_cluster("recorder", 0) as found:
+    with temporary_cluster("recorder", 0) as found:
         yield found
 
 
@@ -44,10 +44,10 @@ class ByLogin(ProgramCluster):
     """A cluster in which nobody is a superuser."""
 
     @property
-    def superuser(self) -> bool:
+    def has_superuser(self) -> bool:
         return False
 
-    def administrate(self, _instance: str, sql: str, *values: Any) -> list[list[Any]]:
+    def execute_as_admin(self, _instance: str, sql: str, *values: Any) -> list[list[Any]]:
         with self.connect() as session:
             found = session.execute(sql.encode(), values or None)
             return [list(row) for row in found] if found.description else []
@@ -67,9 +67,9 @@ def fresh_database(
 def cluster(whole_cluster: ProgramCluster) -> Iterator[ProgramCluster]:
     """The cluster, with a fresh database in which a drill has begun."""
     with fresh_database(whole_cluster) as found:
-        triggers.install(found)
+        triggers.install_recorder(found)
         yield found
-        triggers.remove(found)
+        triggers.uninstall_recorder(found)
 
 
 @pytest.fixture
@@ -81,13 +81,13 @@ def program(cluster: ProgramCluster) -> Iterator[Session]:
 @pytest.fixture(autouse=True)
 def _at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     """No transaction is under way when the drill looks."""
-    monkeypatch.setattr(evidence, "ON_ITS_WAY", 0.0)
+    monkeypatch.setattr(lost_writes, "COMMIT_GRACE_SECONDS", 0.0)
 
 
 def look(cluster: ProgramCluster, table: str, *keys: str) -> tuple[list[str], list[str]]:
     """What the drill finds about rows that a program has confirmed: those that were lost, and unchecked tables."""
-    claims = [Claim(time.time(), table, key) for key in keys]
-    return Confirmed(Triggers(cluster)).look(claims)
+    claims = [ConfirmedWrite(time.time(), table, key) for key in keys]
+    return LostWriteDetector(TriggerRecorder(cluster)).find_lost_rows(claims)
 
 
 @further.drill
@@ -223,16 +223,16 @@ def test_what_cant_be_followed_isnt_checked(
 
 def test_a_program_may_confirm_late_what_is_forgotten(cluster: ProgramCluster, program: Session) -> None:
     """Many programs print in pieces of 8 KB."""
-    writer, found = cluster.roles()[0], Confirmed(Triggers(cluster))
+    writer, found = cluster.writer_and_readers()[0], LostWriteDetector(TriggerRecorder(cluster))
     program.execute(ORDERS)
     program.execute("INSERT INTO orders SELECT generate_series(1, 9)")
-    assert found.look([Claim(0, "orders", str(key)) for key in range(1, 5)]) == ([], [])
-    triggers.ask(cluster, writer, "DELETE FROM aurora_lab_drill.notes")
-    found.forgot = True
+    assert found.find_lost_rows([ConfirmedWrite(0, "orders", str(key)) for key in range(1, 5)]) == ([], [])
+    triggers.query_recorder(cluster, writer, "DELETE FROM aurora_lab_drill.notes")
+    found.records_pruned = True
     program.execute("DELETE FROM orders")
     program.execute(STORE)
-    late = [Claim(0, "orders", key) for key in ("5", "9", *KEYS, "14")]
-    assert found.look(late) == (["orders 14"], [])
+    late = [ConfirmedWrite(0, "orders", key) for key in ("5", "9", *KEYS, "14")]
+    assert found.find_lost_rows(late) == (["orders 14"], [])
 
 
 def test_a_partition_may_be_attached(cluster: ProgramCluster, program: Session) -> None:
@@ -243,7 +243,9 @@ def test_a_partition_may_be_attached(cluster: ProgramCluster, program: Session) 
     program.execute("ALTER TABLE events ATTACH PARTITION january FOR VALUES IN (1)")
     program.execute("INSERT INTO events VALUES (7, 1)")
     writes = "SELECT place, operation, after FROM aurora_lab_drill.writes"
-    assert triggers.ask(cluster, cluster.roles()[0], writes) == [["events", "INSERT", {"id": 7, "month": 1}]]
+    assert triggers.query_recorder(cluster, cluster.writer_and_readers()[0], writes) == [
+        ["events", "INSERT", {"id": 7, "month": 1}]
+    ]
 
 
 def test_a_program_doesnt_notice(whole_cluster: ProgramCluster, cluster: ProgramCluster) -> None:
@@ -263,7 +265,10 @@ def test_a_program_doesnt_notice(whole_cluster: ProgramCluster, cluster: Program
 
 def printed(cluster: ProgramCluster, program: str, *arguments: str) -> str:
     """What a program of PostgreSQL's prints, without what differs each time."""
-    variables = {**environment(cluster, os.environ), "PGHOSTADDR": info_of(cluster.home).address}
+    variables = {
+        **build_program_environment(cluster, os.environ),
+        "PGHOSTADDR": require_region_info(cluster.home).address,
+    }
     done = subprocess.run(
         [client_bin_folder() / program, *arguments],
         env=variables,
@@ -278,23 +283,27 @@ def printed(cluster: ProgramCluster, program: str, *arguments: str) -> str:
 
 def test_counting_statements_leaves_nothing_in_the_cluster(whole_cluster: ProgramCluster) -> None:
     with fresh_database(whole_cluster) as cluster, cluster.connect() as program:
-        recorder, writer = Triggers(cluster), cluster.roles()[0]
+        recorder, writer = TriggerRecorder(cluster), cluster.writer_and_readers()[0]
         recorder.start()
         program.execute("SELECT count(*) FROM pg_am")
-        assert ["SELECT count(*) FROM pg_am", 1] in recorder.statements(writer)
+        assert ["SELECT count(*) FROM pg_am", 1] in recorder.statement_counts(writer)
         recorder.stop()
-    office = ProgramCluster(cluster.home, cluster.name, replace(cluster.login, database=triggers.OFFICE))
-    assert office.administrate(writer, "SELECT FROM pg_extension WHERE extname = 'pg_stat_statements'") == []
+    office = ProgramCluster(
+        cluster.home, cluster.name, replace(cluster.login, database=triggers.ADMIN_DATABASE)
+    )
+    assert (
+        office.execute_as_admin(writer, "SELECT FROM pg_extension WHERE extname = 'pg_stat_statements'") == []
+    )
 
 
 def test_a_superuser_is_only_needed_to_hide(whole_cluster: ProgramCluster) -> None:
     """On AWS, the drill has the program's own login."""
     with fresh_database(whole_cluster, ByLogin) as cluster, cluster.connect() as program:
-        triggers.install(cluster)
+        triggers.install_recorder(cluster)
         for statement in (ORDERS, "ALTER TABLE orders DISABLE TRIGGER ALL", STORE, "TRUNCATE orders"):
             program.execute(statement.encode())
         assert look(cluster, "orders", *KEYS, "14") == (["orders 14"], [])
-        triggers.remove(cluster, "notes")
+        triggers.uninstall_recorder(cluster, "notes")
         left = program.execute("SELECT place, count(*) FROM notes GROUP BY place").fetchall()
         assert left == [("orders", 3)]
 
@@ -355,21 +364,21 @@ def test_a_heartbeat_is_no_double(cluster: ProgramCluster, program: Session) -> 
 
 def doubles_of(store: str, cluster: ProgramCluster, program: Session) -> int:
     """What the drill finds if a program gets no answer, and repeats the statement."""
-    writer, began = cluster.roles()[0], time.time()
+    writer, began = cluster.writer_and_readers()[0], time.time()
     program.execute(store.encode())
     newest = "SELECT transaction::text FROM aurora_lab_drill.notes ORDER BY at DESC LIMIT 1"
-    ((untold,),) = triggers.ask(cluster, writer, newest)
+    ((untold,),) = triggers.query_recorder(cluster, writer, newest)
     program.execute(store.encode())
-    return evidence.doubles(Triggers(cluster), {untold}, began)
+    return duplicates.count_duplicate_transactions(TriggerRecorder(cluster), {untold}, began)
 
 
 @further.slow("aurora_lab/testing/drill/")
 def test_a_cut_that_finds_no_write_says_so(cluster: ProgramCluster, program: Session) -> None:
     program.execute(ORDERS)
-    assert not Triggers(cluster).cut()
+    assert not TriggerRecorder(cluster).interrupt_transaction()
     program.execute("BEGIN")
     program.execute(STORE)
-    assert Triggers(cluster).cut()
+    assert TriggerRecorder(cluster).interrupt_transaction()
     with pytest.raises(psycopg.OperationalError):
         program.execute("SELECT pg_sleep(10)")
 
@@ -377,20 +386,22 @@ def test_a_cut_that_finds_no_write_says_so(cluster: ProgramCluster, program: Ses
 class WithoutEventTriggers(ByLogin):
     """As on a server without `rdsutils`."""
 
-    def administrate(self, instance: str, sql: str, *values: Any) -> list[list[Any]]:
+    def execute_as_admin(self, instance: str, sql: str, *values: Any) -> list[list[Any]]:
         if "CREATE EVENT TRIGGER" in sql:
             raise psycopg.errors.InsufficientPrivilege("permission denied to create event trigger")
-        return super().administrate(instance, sql, *values)
+        return super().execute_as_admin(instance, sql, *values)
 
 
 def test_heartbeat_finds_new_tables_without_event_triggers(whole_cluster: ProgramCluster) -> None:
     with fresh_database(whole_cluster, WithoutEventTriggers) as cluster, cluster.connect() as session:
-        triggers.install(cluster)
+        triggers.install_recorder(cluster)
         try:
             session.execute(ORDERS)
             session.execute("SELECT aurora_lab_drill.lab_drill_beat()")
             session.execute(STORE)
-            noted = triggers.ask(cluster, "", "SELECT place, after ->> 'id' FROM aurora_lab_drill.writes")
+            noted = triggers.query_recorder(
+                cluster, "", "SELECT place, after ->> 'id' FROM aurora_lab_drill.writes"
+            )
             assert sorted(noted) == [["orders", key] for key in KEYS]
         finally:
-            triggers.remove(cluster)
+            triggers.uninstall_recorder(cluster)

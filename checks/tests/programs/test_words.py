@@ -10,9 +10,16 @@ from typing import Any
 import pytest
 
 from aurora_lab.testing.cluster import MYSQL, POSTGRESQL
-from aurora_lab.testing.drill.examples import WAITS, driver_for, example
-from aurora_lab.testing.drill.findings import Limits, Outcome, errors_go_on, judge, new_error, telling
-from aurora_lab.testing.drill.output import at_exit, last_words
+from aurora_lab.testing.drill.examples import NO_TIMEOUT, detect_driver, example_fix_lines
+from aurora_lab.testing.drill.findings import (
+    Limits,
+    Outcome,
+    has_recurring_errors,
+    last_new_error,
+    output_excerpt,
+    record_mistakes,
+)
+from aurora_lab.testing.drill.output import find_exit_message, lines_before_exit
 
 NODE = """\
 node:events:502
@@ -36,8 +43,8 @@ KEPT, PAUSE, LIMIT = "Have it close", "Does it pause", "limit how long"
 def said(**seen: Any) -> str:
     """All that the drill says about an incident."""
     outcome = Outcome("failover", "…", **{"away": 1.0, "gap": 1.2, "driver": "psycopg", **seen})
-    judge(outcome, Limits())
-    return "\n".join([outcome.sentence, *outcome.examples])
+    record_mistakes(outcome, Limits())
+    return "\n".join([outcome.summary, *outcome.examples])
 
 
 @pytest.mark.parametrize(
@@ -49,7 +56,7 @@ def said(**seen: Any) -> str:
     ],
 )
 def test_the_advice_follows_from_its_last_words(lines: list[str], advice: str) -> None:
-    assert advice in said(wrote_again=False, exit_code=1, last_line=last_words(lines))
+    assert advice in said(wrote_again=False, exit_code=1, last_line=find_exit_message(lines))
 
 
 @pytest.mark.parametrize(
@@ -74,7 +81,10 @@ def test_the_advice_follows_from_its_last_words(lines: list[str], advice: str) -
 def test_the_advice_for_a_hang_follows_from_its_errors(
     lines: list[tuple[float, str]], mute: bool, advice: list[str]
 ) -> None:
-    last, again = new_error([line for _, line in lines], USUAL), errors_go_on(lines, USUAL, now=8.0)
+    last, again = (
+        last_new_error([line for _, line in lines], USUAL),
+        has_recurring_errors(lines, USUAL, now=8.0),
+    )
     text = said(gap=8.0, wrote_again=False, mute=mute, last_line=last, errors_go_on=again)
     assert [each for each in (LIMIT, KEPT, PAUSE) if each in text] == advice
     assert ("--gap" in text) == (advice == [PAUSE])
@@ -107,7 +117,7 @@ def test_cause_of_a_python_exit_is_not_a_caught_error(ending: str, cause: str) -
     done = subprocess.run(
         [sys.executable, "-c", RETRIES + ending], capture_output=True, text=True, check=False
     )
-    assert last_words(done.stderr.splitlines()) == cause
+    assert find_exit_message(done.stderr.splitlines()) == cause
 
 
 @pytest.mark.parametrize(
@@ -132,16 +142,16 @@ def test_cause_of_a_python_exit_is_not_a_caught_error(ending: str, cause: str) -
     ],
 )
 def test_cause_of_an_exit_in_other_languages(output: str, cause: str) -> None:
-    assert last_words([CAUGHT, *output.splitlines()]).startswith(cause)
+    assert find_exit_message([CAUGHT, *output.splitlines()]).startswith(cause)
 
 
 def test_traceback_long_before_the_exit_is_not_its_cause() -> None:
     traceback = ["Traceback (most recent call last):", '  File "a.py", line 3, in <module>', GONE]
     assert (
-        last_words(at_exit([*((1.0, line) for line in traceback), (4.0, "queue is empty")]))
+        find_exit_message(lines_before_exit([*((1.0, line) for line in traceback), (4.0, "queue is empty")]))
         == "queue is empty"
     )
-    assert at_exit([]) == []
+    assert lines_before_exit([]) == []
 
 
 @pytest.mark.parametrize(
@@ -157,7 +167,7 @@ def test_traceback_long_before_the_exit_is_not_its_cause() -> None:
     "evidence",
     [
         {"refused_writes": 40, "refusals_go_on": True},
-        {"errors_go_on": True, "last_line": new_error([READ_ONLY], [])},
+        {"errors_go_on": True, "last_line": last_new_error([READ_ONLY], [])},
     ],
 )
 def test_live_workers_on_a_reader_get_the_advice_for_25006(
@@ -216,11 +226,11 @@ def test_a_program_that_noticed_did_not_write_on_as_if_nothing_had_happened() ->
 
 
 def test_the_error_is_quoted_and_not_what_follows_it() -> None:
-    assert new_error([GONE, "(Background on this error at: the site of SQLAlchemy)"], []) == GONE
-    assert new_error([GONE, "HINT:  the server has failed over"], []) == GONE
+    assert last_new_error([GONE, "(Background on this error at: the site of SQLAlchemy)"], []) == GONE
+    assert last_new_error([GONE, "HINT:  the server has failed over"], []) == GONE
     stack = [f"    at frame{number} (index.js)" for number in range(30)]
-    assert telling(["started", GONE, *stack]) == [GONE, "…", *stack[-10:]]
-    assert telling(["started", GONE]) == ["started", GONE]
+    assert output_excerpt(["started", GONE, *stack]) == [GONE, "…", *stack[-10:]]
+    assert output_excerpt(["started", GONE]) == ["started", GONE]
 
 
 @pytest.mark.parametrize(
@@ -233,7 +243,7 @@ def test_the_error_is_quoted_and_not_what_follows_it() -> None:
     ],
 )
 def test_no_program_gets_the_code_of_another_language(loaded: str, engine: str, option: str) -> None:
-    code = "\n".join(example(WAITS, driver_for([loaded], engine), engine))
+    code = "\n".join(example_fix_lines(NO_TIMEOUT, detect_driver([loaded], engine), engine))
     assert option in code if option else not code
 
 

@@ -14,7 +14,7 @@ from io import StringIO
 import pytest
 from rich.console import Console
 
-from aurora_lab.cli.region.tables import show_status
+from aurora_lab.cli.region.status_tables import print_status
 from aurora_lab.course.exercises import Exercise, Mistake, Passed
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.course.verdicts import run_check
@@ -207,7 +207,7 @@ def test_a_dsql_cluster_whose_server_cannot_start_is_not_active(region: LocalReg
 
 def status_text(home: Home) -> str:
     console = Console(file=StringIO(), width=200)
-    show_status(client.region_status(home), console)
+    print_status(client.region_status(home), console)
     assert isinstance(console.file, StringIO)
     return console.file.getvalue()
 

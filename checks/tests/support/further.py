@@ -41,7 +41,7 @@ mysql = _of(
     "aurora_lab/emulator/controlplane/engines/",
     "aurora_lab/emulator/controlplane/clusters/backtrack",
 )
-night = _of("the night on call", "aurora_lab/course/shift/", "aurora_lab/grader/night.py")
+night = _of("the night on call", "aurora_lab/course/shift/", "aurora_lab/grader/shift.py")
 proxies = _of(
     "RDS Proxy", "aurora_lab/emulator/controlplane/proxies/", "aurora_lab/emulator/controlplane/pgwire/"
 )

@@ -16,9 +16,10 @@ from aurora_lab.course import notebooks
 from aurora_lab.course.places import find_places
 from aurora_lab.grader.grade import Result
 from aurora_lab.grader.report import Submission
-from aurora_lab.grader.submissions.counting import exercises_of
-from aurora_lab.grader.submissions.files import collect, is_late, whose
-from aurora_lab.grader.submissions.kept import Grades, content_of, digest_of
+from aurora_lab.grader.submissions.attribution import identify_submitters, is_late
+from aurora_lab.grader.submissions.discovery import collect_submissions
+from aurora_lab.grader.submissions.grade_store import GradeStore, content_hash, grading_digest
+from aurora_lab.grader.submissions.scoring import max_points_by_exercise
 
 
 def results(lesson: str, solved: int, *, seen: str = "seen", answer: str = "") -> list[Result]:
@@ -37,7 +38,7 @@ def results(lesson: str, solved: int, *, seen: str = "seen", answer: str = "") -
             ),
             answer,
         )
-        for number, (exercise, points) in enumerate(exercises_of(lesson).items())
+        for number, (exercise, points) in enumerate(max_points_by_exercise(lesson).items())
     ]
 
 
@@ -67,11 +68,11 @@ class GradedClass:
 
     def graded(self, path: Path, solved: int, lesson: str = "00") -> Path:
         """Keep the grades of what is in a file or a zip."""
-        grades = Grades(self.folder / "grades")
+        grades = GradeStore(self.folder / "grades")
         scratch = self.folder / "unpacked"
         scratch.mkdir(exist_ok=True)
-        found = collect([self.folder / "class"], scratch).files
-        for file, person in zip(found, whose(found), strict=True):
+        found = collect_submissions([self.folder / "class"], scratch).files
+        for file, person in zip(found, identify_submitters(found), strict=True):
             if file.name.startswith(str(path)):
                 read = file.path.read_bytes()
                 submission = Submission(
@@ -79,10 +80,10 @@ class GradedClass:
                     results=results(lesson, solved),
                     student=person.name,
                     student_id=person.id,
-                    digest=digest_of(read, lesson),
-                    content=content_of(read),
+                    digest=grading_digest(read, lesson),
+                    content=content_hash(read),
                     late=is_late(file),
-                    feedback=person.feedback,
+                    feedback=person.feedback_path,
                 )
                 grades.add(submission)
         grades.save()

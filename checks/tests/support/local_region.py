@@ -24,7 +24,7 @@ from aurora_lab.emulator.controlplane.api.models import error_code, service_mode
 from aurora_lab.emulator.controlplane.home import Home, RegionInfo
 from aurora_lab.emulator.runtime.select import select_runtime
 from aurora_lab.testing.cluster import Login, ProgramCluster
-from aurora_lab.testing.own_region import aws, way_to
+from aurora_lab.testing.temporary_region import aws_client, psycopg_options
 from support.waiting import eventually
 
 RUNTIMES = ["embedded", pytest.param("containers", marks=pytest.mark.containers)]
@@ -63,11 +63,11 @@ class LocalRegion:
 
     @property
     def rds(self) -> Any:
-        return aws(self.home)
+        return aws_client(self.home)
 
     def boto(self, service: str, region: str = "") -> Any:
         """A boto3 client, for the home Region or another one."""
-        return aws(self.home, service, region)
+        return aws_client(self.home, service, region)
 
     def environment(self) -> dict[str, str]:
         """The environment of a shell after `eval "$(aurora-lab env)"`."""
@@ -119,7 +119,7 @@ class LocalRegion:
 
     def connect(self, host: str, **options: Any) -> psycopg.Connection[Any]:
         """Connect as a learner does: by name, with TLS checked against the lab's CA."""
-        way = way_to(self.home, host, MASTER, PASSWORD)
+        way = psycopg_options(self.home, host, MASTER, PASSWORD)
         return psycopg.connect(**{**way, "connect_timeout": 10, **options})
 
     def ask(self, host: str, sql: str, **options: Any) -> list[tuple[Any, ...]]:

@@ -14,7 +14,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.cli.torture.region import SCALE, Arena
+from aurora_lab.cli.torture.target import CLOCK_SCALE, TortureTarget
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane import daemon
 from aurora_lab.emulator.dataplane import replica_promotion, wal_archive, wal_replay
@@ -60,20 +60,20 @@ BACKUP_MUTANTS: dict[str, Callable[[], None]] = {"gap-before-new-base": gap_befo
 """Those of RDS instances and DSQL clusters."""
 
 
-class MutantArena(Arena):
+class MutantArena(TortureTarget):
     """The referee's region, but for what is left out."""
 
     def __init__(self, folder: Path, mutant: str) -> None:
         super().__init__(folder)
         self._mutant = mutant
 
-    def start(self) -> None:
+    def start_region(self) -> None:
         if client.find_running_region(self.home) is not None:
             return
         command = [sys.executable, __file__, self._mutant, "--home", str(self.home.folder)]
         plain = {name: value for name, value in os.environ.items() if not name.startswith(("PG", "AWS_"))}
         process = subprocess.Popen(
-            [*command, "--runtime", "embedded", "--scale", str(SCALE)],
+            [*command, "--runtime", "embedded", "--scale", str(CLOCK_SCALE)],
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             env=plain,
@@ -86,7 +86,7 @@ class MutantArena(Arena):
         assert ready, f"the mutant did not start; see {self.home.log}"
 
 
-def mutant_arena(name: str, kind: type[Arena] = Arena) -> Callable[[Path], Arena]:
+def mutant_arena(name: str, kind: type[TortureTarget] = TortureTarget) -> Callable[[Path], TortureTarget]:
     """What makes an arena of that kind with this mutant."""
     return partial(type("Mutated", (MutantArena, kind), {}), mutant=name)
 

@@ -8,7 +8,7 @@ from contextlib import closing, contextmanager
 import psycopg
 
 from aurora_lab.cli.torture.history import History
-from aurora_lab.testing.pulse import Pulse, Session
+from aurora_lab.testing.write_probe import ProbeSession, WriteProbe
 from support.local_region import LocalRegion, eventually
 
 # Without a region there is nobody to ask for its address.
@@ -28,7 +28,7 @@ class Referee:
     def at_work(self) -> Iterator[None]:
         """Until the block ends; it begins when some rows are there."""
         self._region.ask(self._host, f"CREATE TABLE IF NOT EXISTS {self._table} (n int PRIMARY KEY)")
-        with closing(Pulse(self._write, every=0.001, again=0.02, errors=REFUSALS)):
+        with closing(WriteProbe(self._write, interval=0.001, reconnect_delay=0.02, errors=REFUSALS)):
             self.goes_on()
             yield
 
@@ -40,14 +40,14 @@ class Referee:
     def wrong(self) -> list[str]:
         """What is wrong with the rows, such as acknowledged ones that are missing."""
         rows = self._region.eventually_ask(self._host, f"SELECT n FROM {self._table}")
-        now = self.history.moment()
-        return self.history.violations_of_restored([int(str(n)) for (n,) in rows], now, now)
+        now = self.history.current_point()
+        return self.history.find_restore_violations([int(str(n)) for (n,) in rows], now, now)
 
-    def _write(self) -> Session:
+    def _write(self) -> ProbeSession:
         with closing(self._region.connect(self._host, connect_timeout=2)) as connection:
             self.sessions += 1
             while True:
-                number, newest = self.history.send()
+                number, newest = self.history.begin_write()
                 connection.execute(f"INSERT INTO {self._table} VALUES (%s)".encode(), (number,))
                 self.history.acknowledge(number, "", "", newest)
                 yield

@@ -16,7 +16,7 @@ import pytest
 
 from aurora_lab.course.region_view import Document, RegionView
 from aurora_lab.course.verdicts import Verdict, run_check
-from aurora_lab.grader.items import ExerciseItem, StoppedError
+from aurora_lab.grader.items import CellAbortedError, ExerciseItem
 
 FILE = "AURORA_LAB_TEST_SLIPS"
 """The variable that names the file for the verdicts, a line of JSON each."""
@@ -103,17 +103,17 @@ def tried(item: ExerciseItem) -> Iterator[tuple[str, str, Verdict]]:
     """Each slip, the variable to which it happened, and the verdict."""
     notebook: Any = item.notebook
     exercise, view = item.exercise, notebook.view
-    evidence = notebook.guest.evidence(exercise.id)
+    evidence = notebook.environment.read_evidence(exercise.id)
     for name, value in evidence.items():
         for slip, (fits, typed) in TYPED.items():
             if fits(value):
                 yield slip, name, run_check(exercise, view, {**evidence, name: typed(value)})
     yield RENAMED, "", run_check(exercise, Renamed(view.info, notebook.region.home.ca_file), evidence)
-    with suppress(StoppedError):
+    with suppress(CellAbortedError):
         notebook.run_cells([*item.block.answer, *item.block.after_answer])
-    yield AGAIN, "", notebook.verdict(exercise)
+    yield AGAIN, "", notebook.check_exercise(exercise)
     # If that has spoiled the region for the next solution, the grader gives it a new one.
-    notebook.unsolved = exercise.id
+    notebook.first_unsolved = exercise.id
 
 
 @pytest.hookimpl(wrapper=True)

@@ -7,8 +7,8 @@ import random
 
 import pytest
 
-from aurora_lab.cli.torture.command import ARENAS, Play
-from aurora_lab.cli.torture.region import arena
+from aurora_lab.cli.torture.command import TARGET_CLASSES, TortureRun
+from aurora_lab.cli.torture.target import running_target
 from support.mutants import mutant_arena
 
 pytestmark = [pytest.mark.ci("servers and regions killed at random moments"), pytest.mark.timeout(900)]
@@ -24,20 +24,22 @@ pytestmark = [pytest.mark.ci("servers and regions killed at random moments"), py
 )
 def test_restores_have_every_acknowledged_write(engine: str, expected: list[str]) -> None:
     seed = int(os.environ.get("AURORA_LAB_SEED", random.randrange(1 << 30)))
-    with arena(ARENAS[engine]) as there:
-        verdict = Play(there, seed, lambda verdict: verdict.faults.total() >= 3, restores=True).go()
-    assert not verdict.violations, verdict.text(seed)
+    with running_target(TARGET_CLASSES[engine]) as there:
+        verdict = TortureRun(
+            there, seed, lambda verdict: verdict.faults.total() >= 3, check_restores=True
+        ).run()
+    assert not verdict.violations, verdict.format_summary(seed)
     for words in expected:
-        assert any(words in title for title in verdict.restores), verdict.text(seed)
+        assert any(words in title for title in verdict.restores), verdict.format_summary(seed)
 
 
 @pytest.mark.parametrize("engine", ["postgres", "dsql"])
 def test_a_gap_before_a_new_base_is_found(engine: str) -> None:
     seed = int(os.environ.get("AURORA_LAB_SEED", "1"))
-    with arena(mutant_arena("gap-before-new-base", ARENAS[engine])) as there:
-        verdict = Play(
-            there, seed, lambda verdict: verdict.faults.total() >= 5, a_round=1, restores=True
-        ).go()
-    assert any("writes acknowledged before are missing" in each for each in verdict.violations), verdict.text(
-        seed
+    with running_target(mutant_arena("gap-before-new-base", TARGET_CLASSES[engine])) as there:
+        verdict = TortureRun(
+            there, seed, lambda verdict: verdict.faults.total() >= 5, faults_per_round=1, check_restores=True
+        ).run()
+    assert any("writes acknowledged before are missing" in each for each in verdict.violations), (
+        verdict.format_summary(seed)
     )

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from aurora_lab.cli.torture import history as histories
-from aurora_lab.cli.torture.history import History, Sight
+from aurora_lab.cli.torture.history import History, VisibleRows
 
 ONE, TWO, THREE = "170010000000A", "170010000000B", "170010000000C"
 """Timelines, in their order."""
@@ -29,7 +29,7 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
 
 def write(history: History, writer: str = "one", timeline: str = ONE) -> int:
     """A write that is acknowledged."""
-    number, newest = history.send()
+    number, newest = history.begin_write()
     history.acknowledge(number, writer, timeline, newest)
     return number
 
@@ -44,8 +44,8 @@ def write_for(clock: Clock, history: History, seconds: int) -> None:
 def test_a_right_history_has_no_violation(clock: Clock) -> None:
     history = History()
     write_for(clock, history, 3)
-    lost, _ = history.send()
-    assert history.violations([1, 2, 3]) == history.violations([1, 2, 3, lost]) == []
+    lost, _ = history.begin_write()
+    assert history.find_violations([1, 2, 3]) == history.find_violations([1, 2, 3, lost]) == []
 
 
 @pytest.mark.parametrize(
@@ -59,7 +59,7 @@ def test_a_right_history_has_no_violation(clock: Clock) -> None:
 def test_wrong_rows_are_seen(clock: Clock, rows: list[int], said: str) -> None:
     history = History()
     write_for(clock, history, 3)
-    assert history.violations(rows) == [said]
+    assert history.find_violations(rows) == [said]
 
 
 def test_two_writers_at_once_are_seen(clock: Clock) -> None:
@@ -67,19 +67,19 @@ def test_two_writers_at_once_are_seen(clock: Clock) -> None:
     write(history, "one")
     clock.now += 1
     write(history, "two")
-    assert history.violations([1, 2]) == [f"in timeline {ONE} one, two acknowledged"]
+    assert history.find_violations([1, 2]) == [f"in timeline {ONE} one, two acknowledged"]
 
 
 def test_an_old_writer_that_acknowledges_late_is_seen(clock: Clock) -> None:
     history = History()
     write(history, "one", ONE)
-    early = history.send()
+    early = history.begin_write()
     write(history, "two", TWO)
     clock.now += 1
     history.acknowledge(early[0], "one", ONE, early[1])
-    assert history.violations([1, 2, 3]) == []
+    assert history.find_violations([1, 2, 3]) == []
     write(history, "one", ONE)
-    assert history.violations([1, 2, 3, 4]) == [
+    assert history.find_violations([1, 2, 3, 4]) == [
         f"one acknowledged 4 in timeline {ONE}, sent after {TWO} had begun"
     ]
 
@@ -88,79 +88,83 @@ def test_rows_that_disappear_in_one_session_are_seen() -> None:
     history = History()
     for _ in range(5):
         write(history)
-    before = Sight.of([(0, 1), (2, 4)])
-    assert [number for number in range(1, 7) if before.has(number)] == [1, 2, 4]
-    history.show("two", history.now(), Sight(5), before)
-    assert history.violations([1, 2, 3, 4, 5]) == []
-    history.show("two", history.now(), Sight(3, frozenset({2})), before)
-    assert history.violations([1, 2, 3, 4, 5]) == ["on two 2 rows disappeared, such as 2"]
+    before = VisibleRows.from_boundaries([(0, 1), (2, 4)])
+    assert [number for number in range(1, 7) if before.contains(number)] == [1, 2, 4]
+    history.record_read("two", history.advance_clock(), VisibleRows(5), before)
+    assert history.find_violations([1, 2, 3, 4, 5]) == []
+    history.record_read("two", history.advance_clock(), VisibleRows(3, frozenset({2})), before)
+    assert history.find_violations([1, 2, 3, 4, 5]) == ["on two 2 rows disappeared, such as 2"]
 
 
 def test_rows_that_nobody_acknowledged_may_vanish() -> None:
     history = History()
     write(history)
-    lost, _ = history.send()
-    history.show("two", history.now(), Sight(lost), Sight())
-    assert history.violations([1]) == []
-    assert (history.vanished([1]), history.vanished([1, lost])) == (1, 0)
+    lost, _ = history.begin_write()
+    history.record_read("two", history.advance_clock(), VisibleRows(lost), VisibleRows())
+    assert history.find_violations([1]) == []
+    assert (history.count_vanished_rows([1]), history.count_vanished_rows([1, lost])) == (1, 0)
 
 
 def test_a_stale_reader_is_seen(clock: Clock) -> None:
     history = History()
     write_for(clock, history, 30)
-    asked = history.now()
-    assert history.show("two", asked, Sight(20), Sight()) == (0.0, 0), "ten seconds behind"
-    assert history.show("two", asked, Sight(15), Sight()) == (14.0, 15)
-    assert history.show("three", asked, Sight(30, frozenset({7})), Sight()) == (23.0, 1), (
+    asked = history.advance_clock()
+    assert history.record_read("two", asked, VisibleRows(20), VisibleRows()) == (0.0, 0), "ten seconds behind"
+    assert history.record_read("two", asked, VisibleRows(15), VisibleRows()) == (14.0, 15)
+    assert history.record_read("three", asked, VisibleRows(30, frozenset({7})), VisibleRows()) == (23.0, 1), (
         "it has all newer ones"
     )
-    history.blame("two", 14.0, 4)
-    history.blame("two", 12.0, 9)
-    assert history.violations(range(1, 31)) == [
+    history.record_stale_reader("two", 14.0, 4)
+    history.record_stale_reader("two", 12.0, 9)
+    assert history.find_violations(range(1, 31)) == [
         "two was stale: it served without 4 writes, acknowledged up to 14 s before"
     ]
 
 
 def test_a_reader_may_be_behind_until_its_writer_has_been_back_for_a_while(clock: Clock) -> None:
-    history, seen = History(), Sight(5)
+    history, seen = History(), VisibleRows(5)
     write_for(clock, history, 5)
     clock.now += 20
-    assert history.show("two", history.now(), Sight(), Sight()) == (0.0, 0), "there is no writer"
+    assert history.record_read("two", history.advance_clock(), VisibleRows(), VisibleRows()) == (0.0, 0), (
+        "there is no writer"
+    )
     write_for(clock, history, 9)
-    assert history.show("two", history.now(), seen, seen) == (0.0, 0), "it is back for eight seconds"
+    assert history.record_read("two", history.advance_clock(), seen, seen) == (0.0, 0), (
+        "it is back for eight seconds"
+    )
     write_for(clock, history, 9)
-    assert history.show("two", history.now(), seen, seen) == (17.0, 18)
+    assert history.record_read("two", history.advance_clock(), seen, seen) == (17.0, 18)
 
 
 def test_who_is_behind_in_the_end_is_named() -> None:
     history = History()
     for _ in range(4):
         write(history)
-    moment = history.moment()
-    history.show("one", history.now(), Sight(4), Sight())
-    history.show("two", history.now(), Sight(4, frozenset({2})), Sight())
+    moment = history.current_point()
+    history.record_read("one", history.advance_clock(), VisibleRows(4), VisibleRows())
+    history.record_read("two", history.advance_clock(), VisibleRows(4, frozenset({2})), VisibleRows())
     write(history)
-    assert history.behind(["one", "two", "three"], moment) == {"two": 1, "three": 4}
+    assert history.count_missing_writes(["one", "two", "three"], moment) == {"two": 1, "three": 4}
 
 
 def test_a_cluster_that_stops_is_seen_even_in_the_end(clock: Clock) -> None:
     history = History()
     write_for(clock, history, 3)
     clock.now += 59
-    assert history.violations([1, 2, 3]) == []
+    assert history.find_violations([1, 2, 3]) == []
     clock.now += 2
-    history.send()
-    assert history.violations([1, 2, 3]) == ["for 61 s nobody could write"]
+    history.begin_write()
+    assert history.find_violations([1, 2, 3]) == ["for 61 s nobody could write"]
     write(history)
-    assert history.violations([1, 2, 3, 5]) == ["for 61 s nobody could write"]
+    assert history.find_violations([1, 2, 3, 5]) == ["for 61 s nobody could write"]
 
 
 def test_nobody_has_to_write_after_the_end(clock: Clock) -> None:
     history = History()
     write_for(clock, history, 3)
-    history.end()
+    history.mark_end()
     clock.now += 300
-    assert history.violations([1, 2, 3]) == []
+    assert history.find_violations([1, 2, 3]) == []
 
 
 def test_a_busy_machine_is_no_stuck_cluster(clock: Clock) -> None:
@@ -169,13 +173,13 @@ def test_a_busy_machine_is_no_stuck_cluster(clock: Clock) -> None:
     clock.wanting = 4.0
     for _ in range(100):
         clock.now += 1
-        history.send()
-    assert history.violations(range(1, 16)) == []
-    assert history.closed == (25.0, 100.0)
+        history.begin_write()
+    assert history.find_violations(range(1, 16)) == []
+    assert history.longest_downtime == (25.0, 100.0)
     for _ in range(200):
         clock.now += 1
-        history.send()
-    assert history.violations(range(1, 16)) == ["for 300 s nobody could write"]
+        history.begin_write()
+    assert history.find_violations(range(1, 16)) == ["for 300 s nobody could write"]
 
 
 def test_the_longest_time_is_the_longest_on_either_clock(clock: Clock) -> None:
@@ -183,29 +187,29 @@ def test_the_longest_time_is_the_longest_on_either_clock(clock: Clock) -> None:
     clock.wanting = 4.0
     for _ in range(40):
         clock.now += 1
-        history.send()
+        history.begin_write()
     write(history)
     clock.wanting = 1.0
     clock.now += 30
     write(history)
-    assert history.closed == (30.0, 40.0)
+    assert history.longest_downtime == (30.0, 40.0)
 
 
 def test_a_restored_cluster_has_what_was_acknowledged_and_nothing_later() -> None:
     history = History()
     for _ in range(3):
         write(history)
-    on_its_way, newest = history.send()
-    moment = history.moment()
+    on_its_way, newest = history.begin_write()
+    moment = history.current_point()
     history.acknowledge(on_its_way, "one", ONE, newest)
     later = write(history)
 
     def wrong(*rows: int) -> list[str]:
-        return history.violations_of_restored(rows, moment, moment)
+        return history.find_restore_violations(rows, moment, moment)
 
     assert wrong(1, 2, 3) == wrong(1, 2, 3, on_its_way) == []
     assert wrong(1, 3) == ["1 writes acknowledged before are missing, such as 2"]
     assert wrong(1, 2, 3, later) == [f"1 writes are there that were sent after it, such as {later}"]
     assert wrong(1, 2, 2, 3) == ["1 writes appear twice"]
     assert wrong(1, 2, 3, 99) == ["1 rows were never written, such as 99"]
-    assert history.violations_of_restored([1, 2, 3, later], moment, history.moment()) == []
+    assert history.find_restore_violations([1, 2, 3, later], moment, history.current_point()) == []

@@ -9,30 +9,30 @@ from pathlib import Path
 import psutil
 
 from aurora_lab.cli.torture.nemesis import Nemesis
-from aurora_lab.cli.torture.region import Arena
+from aurora_lab.cli.torture.target import TortureTarget
 
 
-class PaperArena(Arena):
+class PaperArena(TortureTarget):
     """Three instances that exist on paper. `hits` says which faults find something to break."""
 
-    pace = 0.0
-    faults = ("writer", "frozen writer", "reader")
+    recovery_factor = 0.0
+    fault_kinds = ("writer", "frozen writer", "reader")
 
     def __init__(self, hits: Iterable[bool]) -> None:
         super().__init__(Path("nowhere"))
         self._hits: Iterator[bool] = iter(hits)
         self.struck: list[tuple[str, str]] = []
 
-    def start(self) -> None:
+    def start_region(self) -> None:
         """It needs no region."""
 
-    def roles(self) -> tuple[str, list[str]]:
+    def writer_and_readers(self) -> tuple[str, list[str]]:
         return "one", ["three", "two"]
 
-    def processes(self, *names: str) -> list[psutil.Process]:  # noqa: ARG002
+    def server_processes(self, *names: str) -> list[psutil.Process]:  # noqa: ARG002
         return []
 
-    def hit(self, kind: str, name: str, action: str) -> bool:
+    def apply_fault(self, kind: str, name: str, action: str) -> bool:
         assert kind == "instance"
         if hit := next(self._hits):
             self.struck.append((name, action))
@@ -43,9 +43,9 @@ def test_only_faults_that_happened_count() -> None:
     hits = iter([True, False, False, True])
     arena = PaperArena(hits)
     nemesis = Nemesis(arena, 1)
-    kinds = [nemesis.strike(), nemesis.strike()]
+    kinds = [nemesis.inject_random_fault(), nemesis.inject_random_fault()]
     assert list(hits) == []
-    assert sorted(nemesis.done.elements()) == sorted(kinds)
+    assert sorted(nemesis.fault_counts.elements()) == sorted(kinds)
     assert len(arena.struck) == len(kinds)
 
 
@@ -54,7 +54,7 @@ def test_a_seed_replays_whatever_the_first_try_finds() -> None:
         arena = PaperArena(hits)
         nemesis = Nemesis(arena, seed)
         for _ in range(12):
-            nemesis.strike()
+            nemesis.inject_random_fault()
         return arena.struck
 
     once = played(3, cycle([True]))

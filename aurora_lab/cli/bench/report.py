@@ -1,0 +1,126 @@
+"""Benchmark results, printed one by one so that an interrupted run keeps those measured so far."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from dataclasses import asdict, dataclass
+from math import sqrt
+from statistics import median, stdev
+
+import click
+from rich.console import Console
+from rich.text import Text
+
+MEBIBYTE = 1 << 20
+
+
+ROW_FORMAT = "{:<68} {:>10}  {:<48} {:>6}  {}"
+HEADER = ROW_FORMAT.format("what", "figure", "baseline", "ratio", "promise")
+
+
+@dataclass(frozen=True, slots=True)
+class ResultRow:
+    """One benchmark result. The field names are the keys of the JSON report; `floor` is the baseline."""
+
+    what: str
+    value: float | None
+    """None if it couldn't be measured."""
+    unit: str = ""
+    floor: float | None = None
+    floor_is: str = ""
+    limit: str = ""
+    """The target, in words."""
+    kept: bool | None = None
+    """Whether this run met the target, or None if there is no target."""
+    failure: str = ""
+    """The reason why there is no value."""
+    noise: float | None = None
+    """Two standard errors of the ratio, from the slices of this run."""
+    within_noise: bool = False
+    """The ratio misses its target by less than the noise, so this run is inconclusive."""
+
+    @property
+    def ratio(self) -> float | None:
+        return self.value / self.floor if self.floor and self.value is not None else None
+
+
+def compare_rates(
+    label: str, rates: Sequence[float], baselines: Sequence[float], baseline_label: str, min_ratio: float
+) -> ResultRow:
+    """Return the result for rates measured alternately with a baseline. The target is `min_ratio` times that."""
+    value, baseline = median(rates), median(baselines)
+    ratios = [rate / paired_baseline for rate, paired_baseline in zip(rates, baselines, strict=True)]
+    noise = 2 * stdev(ratios) / sqrt(len(ratios))
+    shortfall = min_ratio - value / baseline
+    limit, target_met = f"at least {min_ratio:.2f}", shortfall <= noise
+    return ResultRow(
+        label,
+        value,
+        "tps",
+        baseline,
+        baseline_label,
+        limit,
+        target_met,
+        noise=noise,
+        within_noise=0 < shortfall <= noise,
+    )
+
+
+class TableReport:
+    """Prints results as a table, one line each, however narrow the terminal is."""
+
+    def __init__(self, console: Console | None = None) -> None:
+        self._console = console or Console()
+        self._has_rows = False
+        self.all_targets_met = True
+        """Whether every benchmark ran and met its target."""
+
+    def __enter__(self) -> TableReport:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        """The table has no footer."""
+
+    def add(self, row: ResultRow) -> None:
+        self.all_targets_met &= row.kept is not False and not row.failure
+        lines = [_format_row(row)] if self._has_rows else [HEADER, _format_row(row)]
+        self._has_rows = True
+        self._console.print(Text("\n".join(lines)), soft_wrap=True)
+
+
+class JsonReport:
+    """Prints results as a JSON list, which is closed even if the run fails."""
+
+    def __init__(self) -> None:
+        self._has_rows = False
+        self.all_targets_met = True
+
+    def __enter__(self) -> JsonReport:
+        click.echo("[", nl=False)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        click.echo("\n]")
+
+    def add(self, row: ResultRow) -> None:
+        self.all_targets_met &= row.kept is not False and not row.failure
+        click.echo("," * self._has_rows + "\n" + json.dumps({**asdict(row), "ratio": row.ratio}), nl=False)
+        self._has_rows = True
+
+
+def _format_row(row: ResultRow) -> str:
+    if row.value is None:
+        return f"{row.what}  failed: {' '.join(row.failure.split())}"
+    verdict = "within the noise" if row.within_noise else "kept" if row.kept else "NOT KEPT"
+    target = f"{row.limit} {verdict}" if row.limit else ""
+    target += f" (±{row.noise:.2f})" if row.noise is not None else ""
+    baseline = f"{row.floor:.3g} {row.unit} ({row.floor_is})" if row.floor else ""
+    ratio = f"{row.ratio:.2f}" if row.ratio else ""
+    return ROW_FORMAT.format(
+        row.what, f"{_format_value(row.value)} {row.unit}", baseline, ratio, target
+    ).rstrip()
+
+
+def _format_value(value: float) -> str:
+    return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"

@@ -1,0 +1,108 @@
+"""`aurora-lab checkpoint`: moves the region and the notebook to the start of a lesson or exercise."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Collection
+from datetime import datetime
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from aurora_lab.cli import context
+from aurora_lab.cli.learning.open import prepare_workspace
+from aurora_lab.cli.learning.workspace import LessonFile, Workspace, find_lesson
+from aurora_lab.cli.options import home_option, startup_options, workspace_option
+from aurora_lab.course.lesson_record import LessonRecord
+from aurora_lab.course.places import find_places
+from aurora_lab.course.progress import ProgressLog
+
+if TYPE_CHECKING:
+    from aurora_lab.course.notebooks import Notebook
+
+
+@click.command("checkpoint")
+@click.argument("lesson")
+@click.option("--yes", is_flag=True, help="Do not ask before clusters are removed.")
+@workspace_option
+@startup_options
+@home_option
+def checkpoint_command(
+    *, lesson: str, yes: bool, workspace: Path | None, runtime: str, scale: float | None
+) -> None:
+    """Move the region and your notebook to the start of LESSON (a number or a name), or of an exercise such as 05.6.
+
+    This removes the region's clusters and their data, and creates what the lesson needs. For an exercise, the earlier
+    ones are solved for you. Your progress and your own answers are kept. To start a lesson over, use `aurora-lab
+    reset LESSON`.
+    """
+    from aurora_lab.course import checkpoint, notebooks  # noqa: PLC0415 - boto3 is slow to import
+    from aurora_lab.course.exercises import load_lesson  # noqa: PLC0415
+    from aurora_lab.course.kernel_runner import KernelRunner  # noqa: PLC0415
+
+    places = find_places()
+    exercise = lesson if re.fullmatch(r"\d\d?\.\d+", lesson) else ""
+    selected_lesson = find_lesson(places.lessons, lesson.partition(".")[0] if exercise else lesson)
+    solved_cells = checkpoint.solved_cells_before(places, exercise.zfill(len("05.6"))) if exercise else []
+    definition = load_lesson(places.checks_path(selected_lesson.number))
+    home = context.get_home()
+    context.set_region_environment(home, context.start_region(home, runtime, scale))
+    rds, dsql = checkpoint.create_clients()
+    if clusters := checkpoint.list_cluster_ids(rds) + checkpoint.list_dsql_cluster_ids(dsql):
+        description = f"the cluster{'s' if len(clusters) > 1 else ''} {', '.join(clusters)}, with all data,"
+        context.confirm(
+            f"Remove {description} from the region?", f"This would remove {description} from the region.", yes
+        )
+    for remove, service in ((checkpoint.delete_clusters, rds), (checkpoint.delete_dsql_clusters, dsql)):
+        remove(service, lambda message: click.echo(message, err=True))
+    learner_workspace = prepare_workspace(workspace, places.lessons)
+    if definition.setup_cell:
+        click.echo(f"Making what lesson {selected_lesson.number} starts from ...", err=True)
+    runner = KernelRunner(
+        learner_workspace.folder,
+        os.environ,
+        selected_lesson.number,
+        lambda text: click.echo(text, nl=False, err=True),
+    )
+    checkpoint.run_lesson_setup(definition, runner)
+    if exercise:
+        silent_runner = KernelRunner(
+            learner_workspace.folder, os.environ, selected_lesson.number, lambda _text: None
+        )
+        checkpoint.run_solved_cells(
+            solved_cells, silent_runner, lambda message: click.echo(message, err=True)
+        )
+        for name in {notebooks.cell_mark(cell).get("exercise", "") for cell in solved_cells} - {""}:
+            # `lab.resume()` replays only the exercises that have an entry.
+            LessonRecord(home, selected_lesson.number).record_evidence(name, {})
+    _fill_in_answers(
+        learner_workspace, selected_lesson, solved_cells, ProgressLog(home).solved_exercises().keys()
+    )
+    click.echo(f"The region is where {exercise or f'lesson {selected_lesson.number}'} begins.")
+    click.echo(f"A notebook that is open: {checkpoint.reload_instructions(exercise)}")
+    if exercise:
+        click.echo("Answers that were filled in for you earn no points when graded, unless you change them.")
+
+
+def _fill_in_answers(
+    workspace: Workspace, lesson: LessonFile, cells: list[Notebook], solved: Collection[str]
+) -> None:
+    """Back up the learner's notebook and insert the solved answers. Raise OSError on failure.
+
+    An unreadable notebook is first replaced with the original.
+    """
+    from aurora_lab.course import checkpoint, notebooks  # noqa: PLC0415 - slow import
+
+    path, now = workspace.folder / lesson.name, datetime.now().astimezone()
+    try:
+        filled = checkpoint.fill_in_solutions(path, lesson.path, cells, solved)
+        backup = workspace.back_up(path, now) if filled else None
+    except notebooks.NotebookError:
+        backup = workspace.reset_lesson(lesson, now)
+        filled = checkpoint.fill_in_solutions(path, lesson.path, cells, solved)
+    if filled:
+        path.write_text(filled, encoding="utf-8")
+    if backup is not None:
+        click.echo(f"Your notebook is kept as {backup}.")

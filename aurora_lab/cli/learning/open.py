@@ -1,0 +1,188 @@
+"""`aurora-lab open`: starts the region, prepares the workspace, and opens a lesson in JupyterLab."""
+
+from __future__ import annotations
+
+import os
+import re
+import threading
+from contextlib import suppress
+from pathlib import Path
+
+import click
+
+from aurora_lab.cli import context
+from aurora_lab.cli.errors import CommandError
+from aurora_lab.cli.invocation import print_message
+from aurora_lab.cli.learning import jupyter
+from aurora_lab.cli.learning.reverse_proxy import detect_reverse_proxy
+from aurora_lab.cli.learning.workspace import LessonFile, Workspace, find_lesson, resolve_workspace
+from aurora_lab.cli.options import home_option, startup_options, workspace_option
+from aurora_lab.course.places import (
+    HOME_PAGE,
+    CoursePaths,
+    find_places,
+    first_unfinished_lesson,
+    read_catalog,
+)
+from aurora_lab.course.progress import ProgressLog
+from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.emulator.runtime.disk import DISK_FULL_ERRNOS
+from aurora_lab.emulator.runtime.environment import Audience, jupyter_environment, replace_environment
+
+EXERCISE_PATTERN = r"\d\d?\.\d+"
+EXIT_MESSAGE = "JupyterLab has ended. The region goes on; stop it with `aurora-lab stop`."
+
+
+@click.command("open")
+@click.argument("lesson", required=False)
+@click.option("--no-browser", is_flag=True, help="Print the address without opening a browser.")
+@click.option(
+    "--port", type=click.IntRange(1, 65535), help="JupyterLab's port (default: the first free one from 8888)."
+)
+@click.option("--yes", is_flag=True, help="With an exercise: do not ask before clusters are removed.")
+@workspace_option
+@startup_options
+@home_option
+def open_command(
+    *,
+    lesson: str | None,
+    no_browser: bool,
+    port: int | None,
+    yes: bool,
+    workspace: Path | None,
+    runtime: str,
+    scale: float | None,
+) -> None:
+    """Start the region and open the lessons in JupyterLab.
+
+    LESSON is a number or a name. By default, the first lesson opens, or your home page once you have solved
+    something. An exercise, such as 08.4, opens on its own: the region's clusters are removed, and the region is
+    prepared for that exercise.
+
+    The address goes to standard output, and everything else to standard error. Ctrl-C stops JupyterLab, but the
+    region keeps running.
+    """
+    places = find_places()
+    exercise = (lesson or "").zfill(len("08.4")) if re.fullmatch(EXERCISE_PATTERN, lesson or "") else ""
+    selected_lesson = choose_lesson(places.lessons, exercise.partition(".")[0] or lesson)
+    folder = prepare_workspace(workspace, places.lessons).folder
+    home = context.get_home()
+    session = activate_jupyter_session(home, folder)
+    # A returning learner starts on the home page, which says how to continue.
+    is_returning = lesson is None and ProgressLog(home).solved_exercises()
+    notebook = HOME_PAGE if is_returning else selected_lesson.name if selected_lesson else None
+    browser = not no_browser and jupyter.can_open_browser(os.environ)
+
+    def start_and_prepare() -> tuple[str, str | None, list[str]]:
+        """Start the region. Return its name, the notebook to open, and the setup code for its kernel."""
+        info = context.start_region(home, runtime, scale)
+        context.set_region_environment(home, info, Audience.SHELL)
+        if not exercise:
+            return info.region, notebook, []
+        from aurora_lab.cli.learning import single_exercise  # noqa: PLC0415 - needs JupyterLab's modules
+
+        name, standalone = single_exercise.write_notebook(places, exercise, folder)
+        single_exercise.reset_to_lesson_start(places, exercise, folder, yes)
+        return info.region, name, standalone.setup
+
+    if port is None and (running_url := session.find_running_server()) is not None:
+        _, notebook, setup_code = start_and_prepare()
+        _write_home_page(home, places, folder)
+        _run_setup_code(session, running_url, notebook, setup_code)
+        click.echo("JupyterLab runs already, at:", err=True)
+        _print_address(session.browser_url(running_url, notebook), browser)
+        return
+
+    with jupyter.reserve_port(port) as jupyter_port:
+        # Starting the region and importing JupyterLab are the slowest steps, so run them concurrently.
+        threading.Thread(target=jupyter.import_lab_app, daemon=True).start()
+        region, notebook, setup_code = start_and_prepare()
+        due_message = _write_home_page(home, places, folder, hide_answers=True)
+
+        def on_ready(address: str) -> None:
+            if setup_code:  # don't block JupyterLab's event loop
+                threading.Thread(target=announce, args=(address,), daemon=True).start()
+            else:
+                announce(address)
+
+        def announce(address: str) -> None:
+            try:
+                _run_setup_code(session, f"http://127.0.0.1:{jupyter_port}", notebook, setup_code)
+            except CommandError as error:  # in a thread, nothing else would report it
+                print_message(str(error), error=True)
+            click.echo(f"The region {region} is ready. JupyterLab is at:", err=True)
+            _print_address(address, browser and bool(setup_code))
+            if due_message:
+                click.echo(f"{due_message}: `aurora-lab review`", err=True)
+            click.echo("Leave this window open. Ctrl-C ends JupyterLab; the region goes on.", err=True)
+
+        session.write_config()
+        os.chdir(folder)
+        # JupyterLab would open the browser at once, before an exercise's setup code has run.
+        jupyter.serve_jupyterlab(session, notebook, jupyter_port, browser and not setup_code, on_ready)
+    print_message(EXIT_MESSAGE, error=True)
+
+
+def _run_setup_code(session: jupyter.JupyterSession, url: str, notebook: str | None, code: list[str]) -> None:
+    if notebook and code:
+        single_exercise.prepare_kernel(session, url, notebook, code)
+
+
+def _print_address(address: str, open_browser: bool) -> None:
+    click.echo(address)
+    if open_browser:
+        click.launch(address)
+
+
+def _write_home_page(home: Home, places: CoursePaths, folder: Path, *, hide_answers: bool = False) -> str:
+    """Write a returning learner's home page. Return a message about the review questions that are due."""
+    if not ProgressLog(home).solved_exercises():
+        return ""
+    # Imported late, because it needs modules that JupyterLab has loaded by now.
+    from aurora_lab.course import home_page  # noqa: PLC0415
+
+    with suppress(OSError):  # an unwritable folder is reported elsewhere, and the lesson still opens
+        due = home_page.write_home_page(home, places, folder)
+        if hide_answers:
+            home_page.clear_review_outputs(folder)
+        return due
+    return ""
+
+
+def activate_jupyter_session(home: Home, workspace: Path) -> jupyter.JupyterSession:
+    """Create a JupyterLab session for a workspace, and set its variables in this process's environment."""
+    session = jupyter.JupyterSession(home.folder / "jupyter", workspace, detect_reverse_proxy(os.environ))
+    session_variables = {**session.environment(), "AURORA_LAB_WORKSPACE": str(workspace)}
+    replace_environment(os.environ, {**jupyter_environment(os.environ), **session_variables})
+    return session
+
+
+def choose_lesson(lessons_dir: Path, name: str | None) -> LessonFile | None:
+    """Return the named lesson, or the first unfinished one. Raise CommandError for an unknown name."""
+    if name is not None:
+        return find_lesson(lessons_dir, name)
+    entry = first_unfinished_lesson(
+        read_catalog(lessons_dir), ProgressLog(context.get_home()).solved_exercises().keys()
+    )
+    return find_lesson(lessons_dir, entry.number) if entry else None
+
+
+def prepare_workspace(folder: Path | None, lessons_dir: Path) -> Workspace:
+    """Copy new and changed lessons to the workspace, and return it. Raise CommandError if it isn't writable."""
+    workspace = Workspace(resolve_workspace(folder))
+    try:
+        report = workspace.refresh(lessons_dir)
+    except OSError as error:
+        reason = (
+            "the disk is full" if error.errno in DISK_FULL_ERRNOS else (error.strerror or str(error)).lower()
+        )
+        raise CommandError(
+            f"Your folder of notebooks {workspace.folder} cannot be written ({reason}). "
+            "Choose another with --workspace."
+        ) from error
+    for name, new_version in report.conflicts:
+        click.echo(
+            f"There is a new version of {name}. Yours is as you left it; the new one is {new_version}.",
+            err=True,
+        )
+    return workspace

@@ -1,0 +1,44 @@
+"""`aurora-lab review`: asks the spaced-repetition questions that are due."""
+
+from __future__ import annotations
+
+import click
+
+from aurora_lab.cli import context
+from aurora_lab.cli.options import home_option
+from aurora_lab.course.cards import TEXT_WIDTH, Card
+from aurora_lab.course.places import find_places
+from aurora_lab.course.review_prompt import ask_due_questions
+
+
+@click.command("review")
+@home_option
+def review_command() -> None:
+    """Answer the review questions that are due, five at most.
+
+    These are the lessons' predictions. Each is repeated just before most people would forget the answer: first after
+    days, then after weeks and months. A wrong answer costs nothing.
+    """
+
+    from rich.markdown import Markdown  # noqa: PLC0415 - only this command needs it
+    from rich.theme import Theme  # noqa: PLC0415
+
+    console = context.make_console()
+    # Rich's default style gives code a black background, even in a light terminal.
+    console.push_theme(Theme({"markdown.code": "bold"}))
+
+    def read_answer(prompt: str) -> str:
+        try:
+            return str(click.prompt(prompt, default="", show_default=False, prompt_suffix=""))
+        except click.Abort:  # Ctrl-C and Ctrl-D stop like an empty line, but print no newline.
+            click.echo()
+            return ""
+
+    def display(content: Card | str) -> None:
+        if isinstance(content, str):
+            text = Markdown(content, code_theme="bw")
+            console.print(text, soft_wrap=False, width=min(console.width, TEXT_WIDTH))
+        else:
+            click.echo(f"{content!r}\n")
+
+    ask_due_questions(find_places(), context.get_home(), display, read_answer)

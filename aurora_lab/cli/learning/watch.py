@@ -1,0 +1,136 @@
+"""`aurora-lab watch`: checks a lesson in a terminal each time it is saved in an editor."""
+
+from __future__ import annotations
+
+import os
+import sys
+from datetime import datetime
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from aurora_lab.cli import context
+from aurora_lab.cli.errors import CommandError
+from aurora_lab.cli.keys import EndOfInputError, key_reader
+from aurora_lab.cli.learning.open import choose_lesson, prepare_workspace
+from aurora_lab.cli.learning.workspace import LessonFile, Workspace
+from aurora_lab.cli.options import home_option, startup_options, workspace_option
+from aurora_lab.course.cards import Card, Status
+from aurora_lab.course.places import CoursePaths, find_places
+
+if TYPE_CHECKING:
+    from aurora_lab.course.watch_loop import WatchLoop
+
+POLL_SECONDS = 0.15
+"""How often to check whether the file was saved."""
+STATUS_COLORS = {Status.PASS: "green", Status.FAIL: "red", Status.INFO: "blue", Status.PENDING: None}
+
+
+@click.command("watch")
+@click.argument("lesson", required=False)
+@click.option(
+    "--text", is_flag=True, help="Work in a .py file next to the notebook. This command runs its cells."
+)
+@workspace_option
+@startup_options
+@home_option
+def watch_command(
+    *, lesson: str | None, text: bool, workspace: Path | None, runtime: str, scale: float | None
+) -> None:
+    """Check a lesson each time you save it, and show the results.
+
+    LESSON is a number or a name (default: the first unfinished lesson). Work in JupyterLab, VS Code or, with --text,
+    any editor. Keys: hint, next, check, solution, reset, list, quit.
+    """
+    if not sys.stdin.isatty():
+        raise CommandError("`watch` needs a terminal, for its keys. `aurora-lab progress` says what is done.")
+    places = find_places()
+    selected_lesson = choose_lesson(places.lessons, lesson)
+    if selected_lesson is None:
+        raise CommandError(f"There is no lesson in {places.lessons}.")
+    learner_workspace = prepare_workspace(workspace, places.lessons)
+    home = context.get_home()
+    info = context.start_region(home, runtime, scale)
+    context.set_region_environment(home, info)
+    _watch_lesson(places, selected_lesson, learner_workspace, text)
+
+
+def _watch_lesson(places: CoursePaths, lesson: LessonFile, workspace: Workspace, text: bool) -> None:
+    # These imports are slow, so they come after the region's start.
+    from aurora_lab.course import notebooks  # noqa: PLC0415
+    from aurora_lab.course.checker import CheckerClient, CheckerUnavailableError  # noqa: PLC0415
+    from aurora_lab.course.file_watcher import LessonFileWatcher  # noqa: PLC0415
+    from aurora_lab.course.kernel_runner import KernelRunner  # noqa: PLC0415
+    from aurora_lab.course.lesson_record import LessonRecord  # noqa: PLC0415
+    from aurora_lab.course.lesson_source import find_solution, read_source  # noqa: PLC0415
+    from aurora_lab.course.plaintext import notebook_to_text  # noqa: PLC0415
+    from aurora_lab.course.progress import ProgressLog  # noqa: PLC0415
+    from aurora_lab.course.watch_loop import TerminalLab, WatchContext, WatchLoop  # noqa: PLC0415
+
+    home = context.get_home()
+    checker = CheckerClient(home)
+    runner = KernelRunner(workspace.folder, os.environ, lesson.number, _print_output) if text else None
+    try:
+        path = workspace.folder / lesson.name
+        if text:
+            notebook, path = path, path.with_suffix(".py")
+            if not path.exists():
+                path.write_text(notebook_to_text(notebooks.read(notebook), lesson.number), encoding="utf-8")
+        tools = WatchContext(
+            lab=TerminalLab(home, dict, checker, for_hints=lambda _exercise: "[h] shows the next one."),
+            record=LessonRecord(home, lesson.number),
+            progress=ProgressLog(home),
+            watcher=LessonFileWatcher(path),
+            original=notebooks.read(lesson.path),
+            runner=runner,
+            get_solution=lambda exercise: find_solution(
+                read_source(places.source_path(lesson.number)), exercise
+            ),
+            back_up=lambda file: workspace.back_up(file, datetime.now().astimezone()),
+            print_line=click.echo,
+            show_card=print_card,
+        )
+        loop = WatchLoop(lesson.number, tools)
+        click.echo(f"Following {path}")
+        _run_loop(loop)
+    except (CheckerUnavailableError, notebooks.NotebookError) as error:
+        raise CommandError(str(error)) from error
+    finally:
+        checker.close()
+        if runner is not None:
+            runner.close()
+
+
+def _run_loop(loop: WatchLoop) -> None:
+    """Handle saves and key presses until `q`, Ctrl-C or the end of input."""
+    loop.print_intro()
+    with key_reader() as read_key:
+        _print_prompt(loop)
+        running = True
+        while running:
+            try:
+                if key := read_key(POLL_SECONDS):
+                    running = loop.handle_key(key)
+                elif not (loop.context.watcher.has_changed() and loop.handle_save()):
+                    continue
+            except (KeyboardInterrupt, EndOfInputError):
+                break
+            if running:
+                _print_prompt(loop)
+    click.echo("Your files and your region stay as they are.")
+
+
+def _print_prompt(loop: WatchLoop) -> None:
+    click.echo(click.style(loop.format_prompt(), dim=True))
+
+
+def print_card(card: Card) -> None:
+    title, _, body = repr(card).partition("\n")
+    click.echo(click.style(title, fg=STATUS_COLORS[card.status], bold=True))
+    if body:
+        click.echo(body)
+
+
+def _print_output(text: str) -> None:
+    click.echo(text, nl=False)

@@ -1,0 +1,195 @@
+"""`aurora-lab bill`: prices a plan, or the metered usage of a lab cluster."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from datetime import datetime
+from fractions import Fraction
+from pathlib import Path
+from typing import Any
+
+import click
+
+from aurora_lab.cli import context
+from aurora_lab.cli.errors import CommandError
+from aurora_lab.cli.options import home_option
+from aurora_lab.cli.region.bill_tables import (
+    print_bill,
+    print_break_even,
+    print_comparison,
+    print_price_sources,
+)
+from aurora_lab.models.billing import Bill, bill, bill_dsql, bill_rds_instance
+from aurora_lab.models.break_even import BreakEven, compute_break_even
+from aurora_lab.models.plan import EXAMPLE_PLAN, read_plan
+from aurora_lab.models.plan_table import PlanError
+from aurora_lab.models.price_book import PriceBook, PriceBookError, parse_price_book, price_book
+
+MAX_FILE_BYTES = 1 << 20
+NOT_UTF8_MESSAGE = "{} is not in UTF-8, as TOML is. Save it again with this encoding."
+
+
+@click.command("bill")
+@click.argument("cluster", required=False)
+@click.option("--config", type=click.Path(path_type=Path), help="Price the plan in this TOML file instead.")
+@click.option("--example", is_flag=True, help="Print a complete example plan.")
+@click.option("--prices", type=click.Path(path_type=Path), help="Use this price book (TOML).")
+@click.option("--since", help="For a CLUSTER: bill only since this time, such as 2026-12-01T10:00:00Z.")
+@click.option(
+    "--last",
+    type=click.FloatRange(min=0, min_open=True, max=1e6),
+    help="For a CLUSTER: bill only this many recent hours of the lab clock.",
+)
+@click.option("--json", "as_json", is_flag=True, help="Print the bill as JSON.")
+@click.option("--plot", type=click.Path(path_type=Path), help="Also draw the bill to this SVG file.")
+@home_option
+def bill_command(
+    *,
+    cluster: str | None,
+    config: Path | None,
+    example: bool,
+    prices: Path | None,
+    since: str | None,
+    last: float | None,
+    as_json: bool,
+    plot: Path | None,
+) -> None:
+    """Price the usage of a lab CLUSTER, or a plan (--config FILE).
+
+    Prices are for us-east-1, and come from dated rows of the fact table. Usage that the region doesn't measure is
+    listed but not billed. `--example` prints a plan with every available setting.
+    """
+    if sum((cluster is not None, config is not None, example)) != 1:
+        raise click.UsageError("Name a CLUSTER, or a plan with --config FILE, or --example.")
+    if cluster is None and (since is not None or last is not None):
+        raise click.UsageError("--since and --last are for a CLUSTER: a plan says its own hours.")
+    if since is not None and last is not None:
+        raise click.UsageError("Give --since or --last, not both.")
+    if plot is not None and plot.suffix.lower() != ".svg":
+        raise click.UsageError("--plot draws SVG: name a file that ends in .svg.")
+    if example:
+        click.echo(EXAMPLE_PLAN, nl=False)
+        return
+    try:
+        book = parse_price_book(_read_toml_text(prices), str(prices)) if prices else price_book()
+        if config is not None:
+            _bill_plan(config, book, as_json, plot)
+        else:
+            assert cluster is not None
+            _bill_cluster(cluster, book, (_parse_since(since), last), as_json, plot)
+    except (PlanError, PriceBookError) as error:
+        raise CommandError(str(error)) from error
+
+
+def _bill_plan(config: Path, book: PriceBook, as_json: bool, plot: Path | None) -> None:
+    plan = read_plan(_read_toml_text(config), str(config))
+    bills: list[Bill] = []
+    comparison: BreakEven | None = None
+    if plan.cluster is not None:
+        bills.append(bill(book, plan.cluster, 0, plan.hours))
+        comparison = compute_break_even(book, plan.cluster, 0, plan.hours)
+    if plan.database is not None:
+        bills.append(bill_rds_instance(book, plan.database, 0, plan.hours))
+    if plan.dsql is not None:
+        bills.append(bill_dsql(book, plan.dsql, 0, plan.hours))
+    _output_bills(bills, comparison, as_json, plot, {"plan": plan.name})
+
+
+def _bill_cluster(
+    cluster: str,
+    book: PriceBook,
+    window: tuple[datetime | None, float | None],
+    as_json: bool,
+    plot: Path | None,
+) -> None:
+    home = context.get_home()
+    info = context.require_running_region(home)
+    # Imported only if there is a region.
+    from aurora_lab.course.views.cluster_bill import compute_cluster_bill  # noqa: PLC0415
+    from aurora_lab.emulator.client.metering import UnknownClusterError  # noqa: PLC0415
+
+    since, last = window
+    hours = None if last is None else Fraction(last)
+    try:
+        result = compute_cluster_bill(home, cluster, book, since=since, last_hours=hours)
+    except UnknownClusterError as error:
+        raise CommandError(str(error)) from error
+    metered = result.metered
+    speed = " and ".join(f"{scale:g}" for scale in metered.scales) or "no"
+    assumptions = [
+        f"Hours are of the lab clock, which passes {speed} times as fast as yours.",
+        f"The cluster is in the lab's {info.region}; on AWS it would cost what is billed here at the prices of "
+        f"{book.region}.",
+        *metered.assumptions,
+    ]
+    metadata = {"cluster": cluster, "scales": list(metered.scales), "assumed": assumptions}
+    _output_bills([result.bill], result.break_even, as_json, plot, metadata)
+
+
+def _output_bills(
+    bills: Sequence[Bill],
+    comparison: BreakEven | None,
+    as_json: bool,
+    plot: Path | None,
+    metadata: dict[str, Any],
+) -> None:
+    if plot is not None:
+        from aurora_lab.course.views.bill_picture import bill_svg  # noqa: PLC0415 - only needed for --plot
+
+        try:
+            plot.write_text(bill_svg(bills, comparison), encoding="utf-8")
+        except OSError as error:
+            reason = (error.strerror or "no reason given").lower()
+            raise CommandError(f"{plot} cannot be written ({reason}). Name another file.") from error
+    if as_json:
+        document = {**metadata, "bills": [item.to_json() for item in bills]}
+        if comparison is not None:
+            document["break_even"] = comparison.to_json()
+        click.echo(json.dumps(document, indent=2))
+        return
+
+    console = context.make_console()
+    for item in bills:
+        print_bill(item, console)
+        console.print()
+    if comparison is not None:
+        print_break_even(comparison, console)
+        console.print()
+    if len(bills) > 1:
+        print_comparison(bills, console)
+        console.print()
+    for assumption in metadata.get("assumed", []):
+        console.print(assumption)
+    print_price_sources(bills, console)
+    if plot is not None:
+        console.print(f"Drawn: {plot}")
+
+
+def _read_toml_text(file: Path) -> str:
+    try:
+        if file.stat().st_size > MAX_FILE_BYTES:
+            raise CommandError(f"{file} is larger than 1 MB, which is too large for a plan or a price book.")
+        text = file.read_text(encoding="utf-8-sig")
+        if "\0" in text:  # UTF-16 without a byte order mark
+            raise CommandError(NOT_UTF8_MESSAGE.format(file))
+        return text
+    except FileNotFoundError as error:
+        raise CommandError(f"There is no file {file}. Name one that is there.") from error
+    except IsADirectoryError as error:
+        raise CommandError(f"{file} is a folder. Name a TOML file.") from error
+    except UnicodeDecodeError as error:
+        raise CommandError(NOT_UTF8_MESSAGE.format(file)) from error
+    except OSError as error:
+        reason = (error.strerror or "no reason given").lower()
+        raise CommandError(f"{file} cannot be read ({reason}). Name another file.") from error
+
+
+def _parse_since(text: str | None) -> datetime | None:
+    if text is None:
+        return None
+    try:
+        since = datetime.fromisoformat(text)
+    except ValueError as error:
+        raise CommandError(f"{text!r} is no time: write --since as 2026-12-01T10:00:00Z.") from error
+    return since if since.tzinfo else since.astimezone()

@@ -1,0 +1,148 @@
+"""Prints bills and cost comparisons in a terminal."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from fractions import Fraction
+
+from rich.console import Console
+from rich.table import Table
+from rich.text import Text
+
+from aurora_lab.course.views.bill_picture import format_io_count
+from aurora_lab.models.billing import HOURS_PER_MONTH, SECTIONS, Bill, LineItem
+from aurora_lab.models.break_even import BreakEven
+from aurora_lab.models.money import format_money
+
+BAR_WIDTH = 30
+MIN_WIDTH_FOR_PRICES = 90
+"""Narrower terminals don't get the price and fact columns."""
+PRECISE_BELOW_DOLLARS = Fraction(1)
+"""Amounts on a bill below this total are shown with six decimal places."""
+
+
+def print_bill(bill: Bill, console: Console) -> None:
+    """Print a bill's lines, total and shares by section, and the usage that wasn't measured."""
+    hours = float(bill.hours)
+    months = f" ({hours / HOURS_PER_MONTH:.3g} of a month of 730 h)" if hours >= HOURS_PER_MONTH / 10 else ""
+    duration = f"{hours:,.4g} h{months}" if hours >= 10 else f"{hours * 60:.1f} min"
+    console.print(Text.assemble((bill.title, "bold cyan"), f"  {duration}"))
+    if bill.lines:
+        console.print(_lines_table(bill, console.width >= MIN_WIDTH_FOR_PRICES))
+        console.print(_sections_table(bill))
+    else:
+        console.print(Text.assemble("  Nothing is billed. Total ", (format_money(bill.total), "bold")))
+    for missing in bill.not_measured:
+        console.print(Text.assemble(("  not measured  ", "yellow"), f"{missing}: not on this bill"))
+    for note in bill.notes:
+        console.print(Text(f"  note  {note}", "dim"))
+
+
+def print_price_sources(bills: Iterable[Bill], console: Console) -> None:
+    """Print the Regions and dates of the prices."""
+    prices = {line.price.item: line.price for bill in bills for line in bill.lines}.values()
+    dates = ", ".join(sorted({price.date for price in prices}))
+    regions = ", ".join(sorted({bill.region for bill in bills}))
+    if dates:
+        console.print(
+            Text(f"Prices of {regions}, on demand, without tax, read {dates}. Check them today.", "dim")
+        )
+
+
+def print_break_even(comparison: BreakEven, console: Console) -> None:
+    console.print(Text("Standard or I/O-Optimized?", "bold"))
+    precise = max(comparison.standard.total, comparison.io_optimized.total) < PRECISE_BELOW_DOLLARS
+    rows = Table.grid(padding=(0, 2))
+    rows.add_row("  Standard", format_money(comparison.standard.total, precise))
+    rows.add_row("  I/O-Optimized", format_money(comparison.io_optimized.total, precise))
+    console.print(rows)
+    if not comparison.io_spend:
+        console.print("  There is nothing whose price differs.")
+        return
+    terms = " + ".join(f"{format_money(cost, precise)} {name}" for name, cost in comparison.terms.items())
+    console.print(
+        f"  I/O-Optimized is dearer by {terms} = {format_money(comparison.io_spend, precise)}, and has no "
+        "charge for I/O."
+    )
+    console.print(
+        f"  Both cost the same at {format_io_count(comparison.ios)} I/Os "
+        f"({float(comparison.ios_per_second):,.3g} a second), when I/O is "
+        f"{float(comparison.share):.1%} of compute, storage and I/O [8.37]. Most of that: {comparison.driver}."
+    )
+    for note in comparison.io_optimized.notes:
+        if note not in comparison.standard.notes:
+            console.print(Text(f"  note  {note}", "dim"))
+    if comparison.standard.not_measured:
+        console.print("  Which is cheaper here cannot be said: not everything was measured.")
+    elif comparison.savings:
+        cheaper = "I/O-Optimized" if comparison.savings > 0 else "Standard"
+        console.print(f"  Here {cheaper} is cheaper, by {format_money(abs(comparison.savings), precise)}.")
+    else:
+        console.print("  Here both cost the same.")
+
+
+def print_comparison(bills: Sequence[Bill], console: Console) -> None:
+    console.print(Text("Side by side", "bold"))
+    max_total = max(item.total for item in bills) or Fraction(1)
+    rows = Table.grid(padding=(0, 2))
+    for item in bills:
+        caveat = " and what was not measured" if item.not_measured else ""
+        rows.add_row(f"  {item.title}", format_bar(item.total / max_total), format_money(item.total) + caveat)
+    console.print(rows)
+
+
+def format_bar(share: Fraction) -> str:
+    """Return a bar of block characters. Any share above zero is visible."""
+    eighths = round(share * BAR_WIDTH * 8)
+    full, remainder = divmod(max(eighths, 1 if share else 0), 8)
+    return "█" * full + ("", "▏", "▎", "▍", "▌", "▋", "▊", "▉")[remainder]
+
+
+def _lines_table(bill: Bill, wide: bool) -> Table:
+    table = Table(box=None, padding=(0, 0, 0, 2), header_style="dim")
+    has_several_resources = len({line.of for line in bill.lines}) > 1
+    precise = bill.total < PRECISE_BELOW_DOLLARS
+    headings = ["what", "for", "quantity", "unit", "price", "amount", "fact"]
+    columns = [
+        name
+        for name in headings
+        if (wide or name not in ("price", "fact")) and (has_several_resources or name != "for")
+    ]
+    for name in columns:
+        is_numeric = name in ("quantity", "price", "amount")
+        table.add_column(name, justify="right" if is_numeric else "left", overflow="fold")
+    for line in bill.lines:
+        cells = _line_cells(line, precise)
+        table.add_row(*(cells[name] for name in columns))
+    total = {"what": Text("total", "bold"), "amount": Text(format_money(bill.total, precise), "bold")}
+    table.add_row(*(total.get(name, Text()) for name in columns))
+    return table
+
+
+def _line_cells(line: LineItem, precise: bool) -> dict[str, Text]:
+    count_suffix = f" ({len(line.names)} instances)" if len(line.names) > 1 else ""
+    cells = {
+        "what": line.what + count_suffix,
+        "for": line.of,
+        "quantity": _format_quantity(line.quantity),
+        "unit": line.price.unit,
+        "price": f"${line.price.price.normalize():f}",
+        "amount": format_money(line.cost, precise),
+        "fact": f"[{line.price.fact}]" if line.price.fact else "",
+    }
+    return {name: Text(text) for name, text in cells.items()}
+
+
+def _format_quantity(amount: Fraction) -> str:
+    if amount >= 10:
+        return f"{float(amount):,.2f}"
+    return f"{float(amount):.4g}" if amount >= Fraction(1, 1000) else f"{float(amount):.8f}"
+
+
+def _sections_table(bill: Bill) -> Table:
+    rows = Table.grid(padding=(0, 2))
+    for name in SECTIONS:
+        if cost := bill.section(name):
+            share = cost / bill.total
+            rows.add_row(f"  {name}", format_bar(share), f"{float(share):.1%}")
+    return rows

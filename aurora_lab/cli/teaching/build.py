@@ -1,0 +1,130 @@
+"""The build, notes and handout commands, which generate material from the lesson sources."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import click
+
+from aurora_lab.cli.errors import CommandError
+from aurora_lab.course.places import CourseError, CoursePaths, find_places
+
+
+@click.command("build")
+@click.argument("lessons", nargs=-1, metavar="[LESSON]…")
+@click.option("--check", is_flag=True, help="Build nothing; fail if a notebook differs from its source.")
+@click.option(
+    "--keep-outputs",
+    is_flag=True,
+    help="Don't execute solved notebooks whose code is unchanged.",
+)
+@click.option("--film", is_flag=True, help="Only record the README's animation of a failover.")
+def build_command(lessons: tuple[str, ...], check: bool, keep_outputs: bool, film: bool) -> None:
+    """Build lessons/NN_slug.ipynb and solutions/NN_slug.ipynb from solutions/NN_slug.py.
+
+    LESSON is a number (default: all lessons). The solved notebook is executed in a temporary region.
+    """
+    from aurora_lab.cli.authoring.build import build_lesson_files  # noqa: PLC0415 - slow import
+    from aurora_lab.course.lesson_source import SourceError  # noqa: PLC0415 - slow import
+
+    places = find_places()
+    if film:
+        from aurora_lab.cli.authoring import animation as readme_animation  # noqa: PLC0415 - slow import
+
+        target = places.lessons / readme_animation.OUTPUT_FILE
+        target.parent.mkdir(exist_ok=True)
+        target.write_text(readme_animation.render_animation(places), encoding="utf-8")
+        click.echo(f"Wrote {target}.")
+        return
+    problems = []
+    for number in _resolve_lesson_numbers(places, lessons):
+        click.echo(f"Lesson {number}: {'checking' if check else 'building'} ...", err=True)
+        try:
+            problems += build_lesson_files(places, number, check=check, keep=keep_outputs)
+        except SourceError as error:
+            problems.append(str(error))
+    if problems:
+        raise CommandError("\n".join(problems))
+
+
+@click.command("notes")
+@click.argument("lesson")
+def notes_command(lesson: str) -> None:
+    """Print the instructor's notes of LESSON (a number) as Markdown: timing, answers, known mistakes."""
+    from aurora_lab.cli.authoring.notes import format_instructor_notes  # noqa: PLC0415
+    from aurora_lab.course.exercises import load_lesson  # noqa: PLC0415 - slow import
+    from aurora_lab.course.lesson_source import SourceError, read_source  # noqa: PLC0415
+
+    places = find_places()
+    (number,) = _resolve_lesson_numbers(places, (lesson,))
+    try:
+        source = read_source(places.source_path(number))
+    except SourceError as error:
+        raise CommandError(str(error)) from error
+    click.echo(format_instructor_notes(source, load_lesson(places.checks_path(number))), nl=False)
+
+
+@click.command("handout")
+@click.argument("folder", type=click.Path(path_type=Path))
+@click.option(
+    "--roster",
+    "roster_file",
+    type=click.Path(path_type=Path),
+    help="The class roster as CSV. Each learner gets a personalized course with different names.",
+)
+@click.option("--seed", default="", help="With --roster: any word. Keep it, because `grade` needs it, too.")
+@click.option(
+    "--like",
+    type=click.Path(path_type=Path, exists=True, dir_okay=False),
+    help=(
+        "With --roster: Moodle's grading worksheet, or the zip of an assignment's submissions. Adds upload.zip to "
+        "FOLDER, which the platform uses to give each learner their course."
+    ),
+)
+def handout_command(folder: Path, roster_file: Path | None, seed: str, like: Path | None) -> None:
+    """Write a copy of the course for a graded class to a new FOLDER, without solutions, notes or wrong answers."""
+    from aurora_lab.cli.authoring.handout import write_handout, write_personal_handouts  # noqa: PLC0415 - slow import
+    from aurora_lab.grader.submissions.roster import RosterError, read_roster  # noqa: PLC0415
+    from aurora_lab.grader.submissions.uploads import read_upload_paths, write_upload_zip  # noqa: PLC0415
+
+    if bool(roster_file) != bool(seed):
+        raise CommandError("--roster and --seed go together: they decide which names each learner gets.")
+    if like and not roster_file:
+        raise CommandError("--like needs the class's list, too: --roster FILE.")
+    folder = folder.expanduser()
+    try:
+        if roster_file is not None:
+            roster = read_roster(roster_file)
+            upload_paths = read_upload_paths(like, roster) if like else {}
+            course_folders = write_personal_handouts(find_places(), folder, roster, seed)
+            click.echo(f"{folder} has a course for each of {len(course_folders)} learners.")
+            if like:
+                write_upload_zip(
+                    dict(zip(roster.person_rows(), course_folders, strict=True)),
+                    upload_paths,
+                    folder / "upload.zip",
+                )
+                click.echo(
+                    f"{folder / 'upload.zip'} has those of {len(upload_paths)}, for the platform of {like.name}."
+                )
+            return
+        write_handout(find_places(), folder)
+    except (CourseError, RosterError) as error:
+        raise CommandError(str(error)) from error
+    click.echo(f"{folder} is for your learners. They start it as the README says, with `uv run aurora-lab`.")
+
+
+def _resolve_lesson_numbers(places: CoursePaths, names: tuple[str, ...]) -> list[str]:
+    """Return the numbers of the named lessons, or of all. Raise CommandError if one has no source."""
+    available = places.lesson_numbers()
+    numbers = [name.partition("_")[0].zfill(2) for name in names]
+    if not available:
+        raise CommandError(
+            "This needs the lessons' sources, which are in the project's repository and are not installed with "
+            f"aurora-lab: there are none in {places.solutions}."
+        )
+    if unknown := [name for name, number in zip(names, numbers, strict=True) if number not in available]:
+        raise CommandError(
+            f"There is no source of lesson {', '.join(unknown)}. There are: {', '.join(available)}."
+        )
+    return numbers or available

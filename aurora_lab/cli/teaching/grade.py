@@ -1,0 +1,396 @@
+"""`aurora-lab grade`: grades lesson notebooks and writes the reports."""
+
+from __future__ import annotations
+
+import re
+import sys
+from dataclasses import dataclass
+from pathlib import Path
+
+import click
+
+from aurora_lab.cli.errors import CommandError
+from aurora_lab.cli.options import RUNTIMES
+from aurora_lab.course.own_words import lessons_with_variants
+from aurora_lab.course.places import find_places
+from aurora_lab.grader.batch import default_job_count
+from aurora_lab.grader.distributed import DistributedGradingError
+from aurora_lab.grader.grade import GradeOptions
+from aurora_lab.grader.report import Submission, exercise_title
+from aurora_lab.grader.sandbox.base import SandboxError
+from aurora_lab.grader.sandbox.factory import SANDBOX_LEVELS
+from aurora_lab.grader.submissions.autograder import (
+    AUTOGRADER_FORMATS,
+    autograder_results_path,
+    write_autograder_results,
+)
+from aurora_lab.grader.submissions.csv_tables import TableError
+from aurora_lab.grader.submissions.discovery import TooManyFilesError
+from aurora_lab.grader.submissions.grade_store import GradeStore, GradeStoreError
+from aurora_lab.grader.submissions.gradebook import GradebookOptions
+from aurora_lab.grader.submissions.gradebook_columns import match_lesson_columns
+from aurora_lab.grader.submissions.learners import LearnerIndex
+from aurora_lab.grader.submissions.mismatches import merged_attempt_warnings, wrong_lesson_warnings
+from aurora_lab.grader.submissions.outliers import LessonOutlier, find_lesson_outliers
+from aurora_lab.grader.submissions.results import write_results
+from aurora_lab.grader.submissions.roster import Roster, RosterError, read_roster
+from aurora_lab.grader.submissions.run import GradingSummary, grade_submissions
+from aurora_lab.grader.submissions.scoring import BEST_ATTEMPT, LAST_ATTEMPT
+from aurora_lab.grader.submissions.similarity import find_similar_submissions
+from aurora_lab.grader.submissions.teams import Teams, read_teams
+
+EXIT_INTERRUPTED = 130
+"""The shell's conventional exit code after Ctrl-C."""
+
+
+@dataclass(frozen=True, slots=True)
+class PassMark:
+    """A number of points, or a percentage of a lesson's core points."""
+
+    value: float
+    is_percentage: bool
+
+    def format_shortfall(self, submission: Submission) -> str:
+        """Return a message if the submission is below the pass mark, or an empty string."""
+        if self.is_percentage:
+            core = submission.without_extras
+            is_below = 100 * core.points < self.value * core.max_points
+            detail = f"{core.points} of {core.max_points} core points, and needs {self.value:g}%"
+        else:
+            is_below = submission.points < self.value
+            detail = f"{submission.points} of {submission.max_points} points, and needs {self.value:g}"
+        return f"Below the pass mark: {submission.name} has {detail}." if is_below else ""
+
+
+def _parse_pass_mark(_context: click.Context, _parameter: click.Parameter, text: str) -> PassMark:
+    match = re.fullmatch(r"(\d+(?:\.\d+)?) ?(%?)", text.strip())
+    if match is None or (float(match[1]) > 100 if match[2] else "." in match[1]):
+        raise click.BadParameter(f"{text!r} is neither a whole number of points, as 5, nor a share, as 80%.")
+    return PassMark(float(match[1]), bool(match[2]))
+
+
+@click.command("grade")
+@click.argument("notebooks", nargs=-1, required=True, type=click.Path(path_type=Path))
+@click.option(
+    "--report",
+    type=click.Path(path_type=Path),
+    help="Write the grades to this folder, and merge them with earlier ones.",
+)
+@click.option("--lesson", default="", help="Grade as this lesson, whatever the notebooks' metadata says.")
+@click.option(
+    "--sandbox",
+    type=click.Choice(["auto", *SANDBOX_LEVELS]),
+    default="auto",
+    help="How to isolate submissions. auto picks the strongest available sandbox and reports it.",
+)
+@click.option(
+    "--runtime", type=click.Choice(RUNTIMES), default="embedded", help="How to run the database servers."
+)
+@click.option(
+    "--cell-seconds",
+    type=click.FloatRange(1, 3600),
+    default=30.0,
+    help="The timeout for one cell, in seconds.",
+)
+@click.option(
+    "--memory",
+    type=click.IntRange(256),
+    default=2048,
+    help="The memory limit per submission, in MiB (default 2048).",
+)
+@click.option(
+    "--jobs",
+    type=click.IntRange(1, 64),
+    default=None,
+    help="How many notebooks to grade in parallel (default: 3 per 2 CPUs).",
+)
+@click.option(
+    "--on",
+    "machines",
+    default="",
+    metavar="ADDRESS",
+    help="Grade on the workers of a Dask scheduler, such as tcp://HOST:8786.",
+)
+@click.option(
+    "--need",
+    default="0",
+    callback=_parse_pass_mark,
+    metavar="POINTS|PERCENT%",
+    help="The pass mark: exit code 1 if a notebook has fewer points, or a smaller share of the core points.",
+)
+@click.option(
+    "--roster",
+    type=click.Path(path_type=Path),
+    help=(
+        "The class roster, as CSV exported from your learning platform. gradebook.csv is a copy with the points "
+        "added."
+    ),
+)
+@click.option(
+    "--column",
+    "columns",
+    multiple=True,
+    metavar="LESSON=NAME",
+    help=(
+        "The roster column for a lesson's points, such as 05=Homework (default: matched by the lesson's title and "
+        "number)."
+    ),
+)
+@click.option("--overwrite", is_flag=True, help="Also overwrite points that others have entered.")
+@click.option(
+    "--adjustments",
+    type=click.Path(path_type=Path),
+    help="Manual adjustments, as CSV (default: adjustments.csv in the --report folder).",
+)
+@click.option(
+    "--teams",
+    "team_list",
+    type=click.Path(path_type=Path),
+    help="Team membership, as CSV. One member's submission counts for the whole team.",
+)
+@click.option("--seed", default="", help="The seed that `handout` used to personalize the courses.")
+@click.option(
+    "--attempt",
+    type=click.Choice([BEST_ATTEMPT, LAST_ATTEMPT]),
+    default=BEST_ATTEMPT,
+    help="Which submission counts if a learner has several.",
+)
+@click.option("--again", is_flag=True, help="Regrade everything, even if unchanged since the last report.")
+@click.option(
+    "--results-for",
+    "platform",
+    type=click.Choice(list(AUTOGRADER_FORMATS)),
+    help="Also write the autograder results file for this platform.",
+)
+def grade_command(
+    *,
+    notebooks: tuple[Path, ...],
+    report: Path | None,
+    lesson: str,
+    sandbox: str,
+    runtime: str,
+    cell_seconds: float,
+    memory: int,
+    jobs: int | None,
+    machines: str,
+    need: PassMark,
+    roster: Path | None,
+    columns: tuple[str, ...],
+    overwrite: bool,
+    adjustments: Path | None,
+    team_list: Path | None,
+    seed: str,
+    attempt: str,
+    again: bool,
+    platform: str | None,
+) -> None:
+    """Grade NOTEBOOKS, each in a fresh region. A folder or a zip file stands for every notebook in it.
+
+    The lesson's original cells and checks are used, even if a notebook has changed them. Points depend on the state
+    of the region afterwards. With --report, unchanged submissions keep their grades, and new ones are added.
+    """
+    if missing := [path for path in notebooks if not path.exists()]:
+        raise CommandError(f"There is no notebook {missing[0]}.")
+    _validate_option_dependencies(
+        report, roster, adjustments, needs_roster=bool(seed or columns or overwrite or team_list)
+    )
+    options = GradeOptions(
+        lesson=lesson, runtime=runtime, sandbox=sandbox, cell_timeout_seconds=cell_seconds, memory_mib=memory
+    )
+    try:
+        class_roster = read_roster(roster) if roster else None
+        grades = GradeStore(report, regrade=again)
+        teams = Teams(report, class_roster)
+        members = read_teams(team_list, class_roster) if team_list and class_roster else None
+        column_names = dict(map(_parse_column, columns))
+        if class_roster:
+            match_lesson_columns(
+                class_roster, {}, (), column_names
+            )  # report a bad column before grading, not after
+        try:
+            graded = grade_submissions(
+                notebooks,
+                grades,
+                options,
+                jobs or default_job_count(),
+                on_result=_print_grade,
+                notify=lambda message: click.echo(message, err=True),
+                scheduler_address=machines,
+                reports=report,
+                roster=class_roster,
+                seed=seed,
+            )
+        finally:
+            grades.save()
+    except (RosterError, GradeStoreError, TooManyFilesError, DistributedGradingError) as error:
+        raise CommandError(str(error)) from error
+    except SandboxError as error:
+        raise CommandError(f"Submissions cannot be kept apart that way: {error}.") from error
+    except KeyboardInterrupt:
+        resume_hint = (
+            f" The grades so far are in {report}; the same command goes on from there." if report else ""
+        )
+        click.echo(f"Stopped.{resume_hint}", err=True)
+        sys.exit(EXIT_INTERRUPTED)
+    if not graded.submissions and not graded.skipped and not platform:
+        raise CommandError(f"In {notebooks[0]} there is no notebook of a lesson, as 05_hands_on_psql.ipynb.")
+    _print_notes(*(f"Left out: {name}: {reason}." for name, reason in graded.skipped.items()))
+    is_complete = not graded.skipped and not any(item.trouble for item in graded.submissions)
+    submitted, all_learners = (
+        LearnerIndex(graded.submissions, class_roster),
+        LearnerIndex(grades.all_submissions(), class_roster),
+    )
+    newest, outliers = find_lesson_outliers(submitted)
+    current = {stored.name for item in graded.submissions if (stored := grades.find_previous(item.name))}
+    _print_notes(
+        *wrong_lesson_warnings(submitted),
+        *merged_attempt_warnings(all_learners, current),
+        *_withdrawn_grade_notes(grades, current),
+    )
+    if members is not None:
+        teams.set_teams(newest, members)
+    _print_notes(
+        *dict.fromkeys(outlier.teacher_message() for outlier in outliers), *teams.describe_team_sizes(newest)
+    )
+    _report_similar_submissions(newest, all_learners, teams, graded, report, has_seed=bool(seed))
+    if report is not None:
+        is_complete &= _write_reports(
+            report,
+            grades.all_submissions(),
+            class_roster,
+            GradebookOptions(column_names, newest, overwrite),
+            attempt=attempt,
+            adjustments=adjustments,
+            teams=teams,
+            outliers=outliers,
+        )
+    if platform:
+        _write_platform_results(platform, graded)
+        is_complete = True  # the file lists what is missing, and is only read after exit code 0
+    below_pass_mark = [item for item in graded.submissions if need.format_shortfall(item)]
+    _print_notes(*(need.format_shortfall(item) for item in below_pass_mark if item.results))
+    if below_pass_mark or not is_complete:
+        sys.exit(1)
+
+
+def _withdrawn_grade_notes(grades: GradeStore, current: set[str]) -> list[str]:
+    """Return a note for each earlier submission whose grade was withdrawn because a check had crashed."""
+    return [
+        f"{item.name} has no grade any more: an earlier release counted a crashed check as 0 points. Grade it again."
+        for item in grades.all_submissions()
+        if item.partial and item.name not in current
+    ]
+
+
+def _validate_option_dependencies(
+    report: Path | None, roster: Path | None, adjustments: Path | None, *, needs_roster: bool
+) -> None:
+    if (roster or adjustments) and not report:
+        raise CommandError("Name a folder with --report, too: the gradebook and the feedback go there.")
+    if needs_roster and not roster:
+        raise CommandError(
+            "--seed, --teams, --column and --overwrite need the class's list, too: --roster FILE."
+        )
+    if adjustments and not adjustments.exists():
+        raise CommandError(f"There is no file {adjustments}.")
+
+
+def _write_reports(
+    folder: Path,
+    submissions: list[Submission],
+    roster: Roster | None,
+    gradebook_options: GradebookOptions,
+    *,
+    attempt: str,
+    adjustments: Path | None,
+    teams: Teams,
+    outliers: list[LessonOutlier],
+) -> bool:
+    """Write the feedback and the gradebook, and print notes. Return whether there were no problems."""
+    remarks = {outlier.content_hash: outlier.learner_message() for outlier in outliers}
+    try:
+        result = write_results(
+            folder,
+            submissions,
+            roster,
+            policy=attempt,
+            gradebook_options=gradebook_options,
+            adjustments_file=adjustments,
+            teams=teams,
+            remarks=remarks,
+        )
+    except TableError as error:
+        raise CommandError(f"{error} The grades are kept: the same command goes on from there.") from error
+    _print_notes(*result.notes, *result.errors, f"The grades are in {folder}.")
+    return not result.errors
+
+
+def _print_notes(*messages: str) -> None:
+    for message in messages:
+        click.echo(message, err=True)
+
+
+def _report_similar_submissions(
+    lessons: set[str],
+    learners: LearnerIndex,
+    teams: Teams,
+    graded: GradingSummary,
+    folder: Path | None,
+    *,
+    has_seed: bool,
+) -> None:
+    """Report similar submissions. They go in a separate file, because learners may see the other reports."""
+    places = find_places()
+    # Skip personalized lessons, where two learners who got the same names would look similar.
+    personalized = lessons_with_variants(places.checks) if has_seed else ()
+    for lesson in sorted(lessons.intersection(places.lesson_numbers()).difference(personalized)):
+        submissions = [item for item in learners.submissions if item.lesson == lesson]
+        by_author = [(teams.find_team(item) or learners.learner_for(item).name, item) for item in submissions]
+        similarities = (
+            find_similar_submissions(lesson, by_author, graded.fingerprints) if len(by_author) > 1 else []
+        )
+        text = "\n".join(
+            [*similarities, "That proves nothing, and changes no points: read them side by side."]
+        )
+        if similarities:
+            click.echo(text, err=True)
+        if folder and similarities:
+            (folder / f"alike-{lesson}.txt").write_text(f"{text}\n", encoding="utf-8")
+        elif folder:
+            (folder / f"alike-{lesson}.txt").unlink(missing_ok=True)
+
+
+def _write_platform_results(platform: str, graded: GradingSummary) -> None:
+    """Write a platform's results file. Raise CommandError if a grader failure would count as no points."""
+    if graded.failed:
+        autograder_results_path(platform).unlink(missing_ok=True)
+        raise CommandError(
+            f"{platform} gets no results: the grader has failed on {', '.join(graded.failed)}, and that would count "
+            "as no points. Run the autograder again."
+        )
+    path = write_autograder_results(platform, graded.submissions)
+    click.echo(f"The results for {platform} are in {path}.", err=True)
+
+
+def _parse_column(text: str) -> tuple[str, str]:
+    """Parse LESSON=NAME into a lesson number and a column name. Raise CommandError if it is malformed."""
+    lesson, equals, name = text.partition("=")
+    if not equals or not name.strip() or not lesson.strip().isdecimal():
+        raise CommandError(f"--column {text} is not of the form LESSON=NAME, as 05=Homework.")
+    return lesson.strip().zfill(2), name.strip()
+
+
+def _print_grade(submission: Submission, is_cached: bool) -> None:
+    if submission.trouble:
+        click.echo(f"{submission.name}: not graded. {submission.trouble}")
+        return
+    lines = [
+        f"{submission.name}: {submission.points} of {submission.max_points} "
+        f"points{submission.points_breakdown}{', as before' if is_cached else ''}"
+    ]
+    lines += [
+        f"  {exercise_title(result)}: {result.seen} [{result.name}]"
+        for result in submission.results
+        if not (result.passed or is_cached)
+    ]
+    click.echo("\n".join(lines))

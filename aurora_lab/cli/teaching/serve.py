@@ -1,0 +1,89 @@
+"""`aurora-lab serve`: runs one learner's region and JupyterLab, for a container or a JupyterHub."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+import click
+
+from aurora_lab.cli import context
+from aurora_lab.cli.errors import CommandError
+from aurora_lab.cli.learning import jupyter
+from aurora_lab.cli.learning.open import activate_jupyter_session, choose_lesson, prepare_workspace
+from aurora_lab.cli.options import home_option, startup_options, workspace_option
+from aurora_lab.course.places import find_places
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.runtime.environment import Audience
+from aurora_lab.grader import forked
+
+HUB_URL_VARIABLE = "JUPYTERHUB_SERVICE_URL"
+"""JupyterHub sets this variable to tell a single-user server where to listen."""
+FORK_SERVER_VARIABLE = "AURORA_LAB_FORK_SERVER"
+"""Holds the socket path of the fork server that started this process; see hub_spawner.py."""
+
+
+@click.command("serve")
+@click.option(
+    "--ip",
+    default="127.0.0.1",
+    help="The address to listen on (default 127.0.0.1; use 0.0.0.0 in a container).",
+)
+@click.option(
+    "--port",
+    type=click.IntRange(1, 65535),
+    default=jupyter.FIRST_PORT,
+    help="JupyterLab's port (default 8888).",
+)
+@workspace_option
+@startup_options
+@home_option
+def serve_command(*, ip: str, port: int, workspace: Path | None, runtime: str, scale: float | None) -> None:
+    """Serve one learner's region and JupyterLab. Both stop together; clusters and their data are kept.
+
+    When JupyterHub starts it (in place of `jupyterhub-singleuser`), it uses the hub's address and authentication.
+    Otherwise it prints its address, with a token.
+    """
+    places = find_places()
+    lesson = choose_lesson(places.lessons, None)
+    notebook = lesson.name if lesson else None
+    folder = prepare_workspace(workspace, places.lessons).folder
+    home = context.get_home()
+    session = activate_jupyter_session(home, folder)
+    fork_server = os.environ.pop(FORK_SERVER_VARIABLE, None)
+    launcher = forked.persistent_region_launcher(Path(fork_server)) if fork_server else None
+    info = context.start_region(home, runtime, scale, launcher)
+    context.set_region_environment(home, info, Audience.SHELL)
+
+    def on_ready(address: str) -> None:
+        # Use a single stream, because a container's log may interleave two.
+        click.echo(f"The region {info.region} is ready. Open this address in your browser:")
+        click.echo(address)
+        click.echo("Ctrl-C ends JupyterLab and the region; your notebooks and clusters stay.")
+
+    try:
+        session.write_config()
+        os.chdir(folder)
+        if HUB_URL_VARIABLE in os.environ:
+            serve_for_jupyterhub(session, notebook)
+        else:
+            with jupyter.reserve_port(port) as jupyter_port:
+                jupyter.serve_jupyterlab(session, notebook, jupyter_port, False, on_ready, ip=ip)
+    finally:
+        # Free an absent learner's memory, and stop the region cleanly before a container kills it.
+        client.stop_region(home)
+
+
+def serve_for_jupyterhub(session: jupyter.JupyterSession, notebook: str | None) -> None:
+    """Run JupyterLab as a JupyterHub single-user server. Raise CommandError on failure."""
+    try:
+        # Installed only on a hub's machine.
+        from jupyterhub.singleuser import extension  # type: ignore[import-untyped]  # noqa: PLC0415
+    except ImportError as error:
+        raise CommandError(
+            "A JupyterHub has started this, and the package jupyterhub is not installed beside aurora-lab. "
+            "Install it there, in the hub's version."
+        ) from error
+    jupyter.import_lab_app()
+    arguments = jupyter.common_arguments(session, notebook, "jupyterhub")
+    jupyter.run_server(extension.JupyterHubSingleUser, arguments, session.log, lambda: None)

@@ -1,0 +1,170 @@
+"""Grades many notebooks in parallel processes, and retries those whose process crashed or timed out."""
+
+from __future__ import annotations
+
+import os
+import re
+import sys
+import threading
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import nullcontext
+from dataclasses import replace
+from pathlib import Path
+
+import psutil
+
+from aurora_lab.emulator.runtime.select import resolve_auto_runtime
+from aurora_lab.grader.forked import NOTHING_SHARED, sharing
+from aurora_lab.grader.grade import (
+    GRADER_MODULES,
+    GradeError,
+    GradeOptions,
+    GradeTimeoutError,
+    grade_batch,
+    interrupt_all_grading,
+)
+from aurora_lab.grader.report import Submission
+
+MAX_BATCH_SIZE = 10
+"""Notebooks per process without a fork server, where a process takes a second to start.
+
+Forked processes grade one notebook each, so that all CPUs stay busy until the end.
+"""
+RETRY_TIMEOUT_FACTOR = 2.0
+TOO_BUSY_MESSAGE = "This machine was too busy to tell. Run the command again when it has less to do."
+MEMORY_PER_JOB_BYTES = 700 << 20
+"""The memory for grading one notebook: its kernel, its region, and the databases of lesson 05."""
+
+
+def default_job_count() -> int:
+    """Return how many notebooks to grade in parallel: two per CPU, since each often waits, if memory allows."""
+    # Count only the CPUs that this process may use. A worker may have just a few of a large machine's.
+    processors = len(os.sched_getaffinity(0)) if sys.platform == "linux" else os.cpu_count() or 1
+    return max(1, min(2 * processors, psutil.virtual_memory().available // MEMORY_PER_JOB_BYTES))
+
+
+def grade_notebooks(
+    notebooks: Sequence[Path],
+    options: GradeOptions,
+    jobs: int,
+    on_graded: Callable[[Submission], None] = lambda _submission: None,
+    on_retry: Callable[[Sequence[Path]], None] = lambda _notebooks: None,
+) -> list[Submission]:
+    """Grade notebooks in `jobs` parallel processes, and return the submissions in input order.
+
+    Call `on_graded` for each as soon as it is graded. A notebook that can't be graded raises nothing and has its
+    `trouble`
+    set. After Ctrl-C, `on_graded` still receives the completed ones and all others stop at once.
+
+    Notebooks that timed out are passed to `on_retry`, then retried one at a time with longer timeouts.
+    All runs use `options.shared`, or new shared resources if that is empty.
+    """
+    interrupted = threading.Event()
+    options = replace(options, runtime=resolve_auto_runtime(options.runtime))
+    has_resources = options.shared != NOTHING_SHARED
+    resources = nullcontext(options.shared) if has_resources else sharing(options.runtime, *GRADER_MODULES)
+    with resources as shared, ThreadPoolExecutor(jobs) as pool:
+        shared_options = replace(options, shared=shared)
+        batch_size = (
+            1 if shared.fork_server_socket else max(1, min(MAX_BATCH_SIZE, -(-len(notebooks) // jobs)))
+        )
+        batches = [notebooks[start : start + batch_size] for start in range(0, len(notebooks), batch_size)]
+
+        def grade_first_try(batch: Sequence[Path]) -> list[Submission]:
+            submissions = _grade_or_split_batch(batch, shared_options, interrupted)
+            submissions = [
+                submission if _needs_more_time(submission) else _discard_unreliable_grades(submission)
+                for submission in submissions
+            ]
+            for submission in submissions:
+                if not _needs_more_time(submission):
+                    on_graded(submission)
+            return submissions
+
+        def retry_alone(notebook: Path) -> list[Submission]:
+            submissions = _grade_or_split_batch(
+                [notebook], replace(shared_options, timeout_factor=RETRY_TIMEOUT_FACTOR), interrupted
+            )
+            submissions = [_discard_unreliable_grades(submission) for submission in submissions]
+            for submission in submissions:
+                on_graded(submission)
+            return submissions
+
+        try:
+            submissions = [submission for batch in pool.map(grade_first_try, batches) for submission in batch]
+            retry_indexes = [
+                index for index, submission in enumerate(submissions) if _needs_more_time(submission)
+            ]
+            if retry_indexes:
+                on_retry([notebooks[index] for index in retry_indexes])
+            for index in retry_indexes:
+                # Use a thread, so that Ctrl-C stops it like the others.
+                (submissions[index],) = pool.submit(retry_alone, notebooks[index]).result()
+            return submissions
+        except KeyboardInterrupt:
+            interrupted.set()
+            pool.shutdown(wait=False, cancel_futures=True)
+            interrupt_all_grading()
+            raise
+
+
+def _grade_or_split_batch(
+    batch: Sequence[Path], options: GradeOptions, interrupted: threading.Event
+) -> list[Submission]:
+    """Grade a batch in one process. Regrade each notebook that didn't finish in a process of its own."""
+    try:
+        graded = grade_batch(batch, replace(options, timeout_seconds=options.timeout_seconds * len(batch)))
+    except GradeError as error:
+        if interrupted.is_set():
+            return []
+        if len(batch) == 1:
+            message = _summarize_output(str(error))
+            if isinstance(error, GradeTimeoutError):
+                message = f"{message} {TOO_BUSY_MESSAGE}"
+            return [Submission(str(batch[0]), trouble=message)]
+        return [
+            item for notebook in batch for item in _grade_or_split_batch([notebook], options, interrupted)
+        ]
+    submissions = []
+    for notebook, results in zip(batch, graded.results, strict=True):
+        if results:
+            exercises = [result for result in results if result.kind == "exercise"]
+            if exercises and not exercises[0].exercise:  # the lesson is unknown
+                submissions.append(Submission(str(notebook), graded.sandbox, trouble=exercises[0].seen))
+            else:
+                submissions.append(Submission(str(notebook), graded.sandbox, exercises))
+        elif interrupted.is_set():
+            continue
+        elif len(batch) == 1:
+            message = f"It was not graded to its end. {_summarize_output(graded.output)}"
+            submissions.append(Submission(str(notebook), trouble=message))
+        else:
+            submissions += _grade_or_split_batch([notebook], options, interrupted)
+    return submissions
+
+
+def _needs_more_time(submission: Submission) -> bool:
+    """Return whether longer timeouts might change the submission's grades."""
+    return submission.trouble.endswith(TOO_BUSY_MESSAGE) or any(
+        result.in_doubt for result in submission.results
+    )
+
+
+def _discard_unreliable_grades(submission: Submission) -> Submission:
+    """Return the submission, or an ungraded copy if the grader or the machine may have caused a failure."""
+    if any(result.error for result in submission.results):
+        return submission.as_ungraded()
+    doubts = [f"{result.exercise}: {result.seen}" for result in submission.results if result.in_doubt]
+    return (
+        replace(submission, results=(), trouble=" ".join([*doubts, TOO_BUSY_MESSAGE]))
+        if doubts
+        else submission
+    )
+
+
+def _summarize_output(text: str) -> str:
+    """Return the first and last line of pytest's output. An error of the grader replaces the last line."""
+    lines = [line for line in text.splitlines() if line.strip()]
+    lines += re.findall(r"(?m)^E +[\w.]+Error: (.+)", text)
+    return " ".join([*lines[:1], *lines[-1:]] if len(lines) > 1 else lines)

@@ -1,0 +1,211 @@
+"""Translates values that learners copy from their own region into an answer: host names, ids, pids and times.
+
+All of these differ in the grader's region, so they are replaced before the answer runs:
+
+    copied value                                 replacement
+    the DNS label that all endpoints share       the label of the grader's region
+    a value that a cell of the lesson printed    the value in the most similar line of that cell's output here
+    a pid or time that no saved output has       the result of the exercise's `copied` function
+
+If the notebook has its outputs, a pid or time that was wrong in the learner's region stays wrong here.
+"""
+
+from __future__ import annotations
+
+import functools
+import json
+import re
+from collections import Counter
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from datetime import UTC, datetime, timedelta
+from difflib import SequenceMatcher
+from itertools import islice
+from typing import NamedTuple
+
+from aurora_lab.course.exercises import Copied, Mistake
+from aurora_lab.course.region_view import RegionGoneError, RegionView, SqlError
+from aurora_lab.emulator.endpoints.names import RDS_DOMAIN
+
+DNS_LABEL_PATTERN = re.compile(rf"\b([a-z0-9]+)(?=\.([a-z0-9-]+)\.{re.escape(RDS_DOMAIN)})")
+GENERATED_ID_PATTERN = re.compile(
+    r"\b(?:[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|(?=[A-Za-z]*\d)[A-Za-z0-9]{10,}|(?<=-green-)[a-z0-9]{6})\b"
+)
+"""Matches ids that AWS generates. Names that people choose are shorter or have hyphens."""
+PID_PATTERN = re.compile(
+    r"((?:_backend\(|pid\w* *(?:=|in\b))\W*(?:%s\W*)?)(\d{2,})\b|(?<![\w.-])(\d{3,})(?![\w.])"
+)
+"""Matches a number where SQL expects a pid, or any other number, which counts only if a session table shows it."""
+NUMBER_PATTERN = re.compile(r"\d+")
+TIMESTAMP_PATTERN = re.compile(r"()(\d{4})-(\d\d)-(\d\d)[T ](\d\d):(\d\d)(?::(\d\d)(?:\.(\d{1,6}))?)?")
+DATETIME_CALL_PATTERN = re.compile(
+    r"(\bdatetime\(\s*)(\d{4}),\s*(\d\d?),\s*(\d\d?),\s*(\d\d?),\s*(\d\d?)"
+    r"(?:,\s*(\d\d?)(?:,\s*(\d{1,6}))?)?(?![^)]*second)"
+)
+MAX_CELL_CHARACTERS = 10_000
+"""A longer answer or output wasn't written for a lesson."""
+MEAN_TRUNCATION_ERROR = timedelta(seconds=0.5)
+"""How much earlier a time is, on average, if only its whole seconds are copied."""
+MAX_TIME_ZONE_OFFSET = timedelta(days=1)
+"""A copied time may be written in any time zone."""
+MAX_SUBMISSION_AGE = timedelta(days=366)
+
+
+class PrintedValue(NamedTuple):
+    """A value in an output of the learner's notebook."""
+
+    match: re.Match[str]
+    position: int
+    """The number of values before it in its line."""
+    line: str
+    line_index: int
+    """The number of earlier lines with the same shape."""
+    grader_output: str
+    """The output of the same cell in the grader's region."""
+
+    def find_counterpart(self, pattern: re.Pattern[str]) -> re.Match[str] | None:
+        """Return the value at the same position in the most similar line of the grader's output."""
+        lines = [
+            line for line in self.grader_output.splitlines() if len(pattern.findall(line)) > self.position
+        ]
+        if not lines:
+            return None
+        shape = _line_shape(self.line)
+        similarities = [SequenceMatcher(None, shape, _line_shape(line)).ratio() for line in lines]
+        best = [
+            line
+            for line, similarity in zip(lines, similarities, strict=True)
+            if similarity == max(similarities)
+        ]
+        return next(islice(pattern.finditer(best[min(self.line_index, len(best) - 1)]), self.position, None))
+
+
+class CopiedValueTranslator:
+    """Replaces the values that one submission copied with their equivalents in the grader's region."""
+
+    def __init__(self) -> None:
+        self._outputs: list[tuple[str, str]] = []
+
+    def record_outputs(self, learner_output: str, grader_output: str) -> None:
+        """Record a lesson cell's output in the learner's region and in the grader's."""
+        if learner_output and grader_output:
+            self._outputs.append((learner_output[:MAX_CELL_CHARACTERS], grader_output[:MAX_CELL_CHARACTERS]))
+
+    def translate(self, source: str, region: RegionView, copied: Copied | None) -> str:
+        """Return `source` with the values of `region`. `copied` is the exercise's function for the expected value."""
+        if len(source) > MAX_CELL_CHARACTERS:
+            return source
+        expected_value = functools.cache(lambda: _query_expected_value(copied, region))
+
+        def replace_pid(match: re.Match[str]) -> str:
+            if match[3]:
+                return (self._is_pid(match[3]) and self._translate_value(match[3], NUMBER_PATTERN)) or match[
+                    3
+                ]
+            if counterpart := self._translate_value(match[2], NUMBER_PATTERN):
+                return match[1] + counterpart
+            return match[1] + (str(number) if isinstance(number := expected_value(), int) else match[2])
+
+        def replace_timestamp(match: re.Match[str]) -> str:
+            timestamp = self._translate_time(match, expected_value)
+            return timestamp.isoformat(sep=" ") if timestamp else match[0]
+
+        def replace_datetime_call(match: re.Match[str]) -> str:
+            timestamp = self._translate_time(match, expected_value)
+            return (
+                match[1] + ", ".join(map(str, (*timestamp.timetuple()[:6], timestamp.microsecond)))
+                if timestamp
+                else match[0]
+            )
+
+        source = DNS_LABEL_PATTERN.sub(lambda match: _find_dns_label(region, match[2]) or match[0], source)
+        source = GENERATED_ID_PATTERN.sub(
+            lambda match: self._translate_value(match[0], GENERATED_ID_PATTERN) or match[0], source
+        )
+        return DATETIME_CALL_PATTERN.sub(
+            replace_datetime_call,
+            TIMESTAMP_PATTERN.sub(replace_timestamp, PID_PATTERN.sub(replace_pid, source)),
+        )
+
+    def _is_pid(self, number: str) -> bool:
+        """Return whether a session table in the learner's outputs has `number` in its first column."""
+        below_heading = (
+            re.split(r"(?m)^ *pid\b", learner_output, maxsplit=1)[1:] for learner_output, _ in self._outputs
+        )
+        return any(re.search(rf"(?m)^ *{number} ", table) for tables in below_heading for table in tables)
+
+    def _printed_values(self, pattern: re.Pattern[str]) -> Iterator[PrintedValue]:
+        for learner_output, grader_output in reversed(self._outputs):
+            shapes: Counter[str] = Counter()
+            for line in learner_output.splitlines():
+                if values := list(pattern.finditer(line)):
+                    for position, match in enumerate(values):
+                        yield PrintedValue(match, position, line, shapes[_line_shape(line)], grader_output)
+                    shapes[_line_shape(line)] += 1
+
+    def _translate_value(self, value: str, pattern: re.Pattern[str]) -> str:
+        """Return what the grader's run printed in place of `value`, or "" if the learner's outputs don't have it."""
+        occurrences = [printed for printed in self._printed_values(pattern) if printed.match[0] == value]
+        # A session's own pid comes first in its line, before those of the sessions that it waits for.
+        first = min(occurrences, key=lambda printed: printed.position, default=None)
+        counterpart = first.find_counterpart(pattern) if first else None
+        return counterpart[0] if counterpart else ""
+
+    def _translate_time(self, match: re.Match[str], expected_value: Callable[[], object]) -> datetime | None:
+        """Translate a time, keeping its offset from the nearest time in the learner's outputs."""
+        typed = _parse_time(match)
+        if typed is None:
+            return None
+        candidates = [
+            (abs(printed_at - typed), printed_at, value)
+            for value in self._printed_values(TIMESTAMP_PATTERN)
+            if (printed_at := _parse_time(value.match))
+        ]
+        if candidates:
+            distance, printed_at, nearest = min(candidates, key=lambda value: value[0])
+            counterpart = nearest.find_counterpart(TIMESTAMP_PATTERN)
+            grader_time = _parse_time(counterpart) if counterpart else None
+            return (
+                grader_time + (typed - printed_at)
+                if grader_time and distance < MAX_TIME_ZONE_OFFSET
+                else None
+            )
+        if not isinstance(time := expected_value(), datetime):
+            return None
+        grader_time = time.astimezone(UTC).replace(tzinfo=None)
+        return (
+            grader_time - MEAN_TRUNCATION_ERROR
+            if timedelta() < grader_time - typed < MAX_SUBMISSION_AGE
+            else None
+        )
+
+
+def _line_shape(line: str) -> str:
+    """Return the line with each value replaced by `#`."""
+    return " ".join(re.sub(r"\w*\d\w*", "#", line).split())
+
+
+def _parse_time(match: re.Match[str]) -> datetime | None:
+    """Return the matched time without a time zone, or None if it is invalid."""
+    year, month, day, hour, minute, second = (int(part or 0) for part in match.groups()[1:7])
+    fraction = int((match[8] or "").ljust(6, "0"))
+    with suppress(ValueError):
+        return datetime(year, month, day, hour, minute, second, fraction)  # noqa: DTZ001 - the time zone is unknown
+    return None
+
+
+def _find_dns_label(region: RegionView, region_name: str) -> str:
+    """Return the DNS label that the endpoints of an AWS Region share, or "" if it has none."""
+    view = region if region_name == "global" else region.in_region(region_name)
+    with suppress(RegionGoneError, SqlError):
+        for match in DNS_LABEL_PATTERN.finditer(json.dumps(view.status())):
+            if match[2] == view.info.region:
+                return match[1]
+    return ""
+
+
+def _query_expected_value(copied: Copied | None, region: RegionView) -> int | datetime | None:
+    """Return the value that learners are expected to copy for the exercise, or None if it is unavailable."""
+    with suppress(Mistake, RegionGoneError, SqlError, ValueError):
+        return copied(region) if copied else None
+    return None

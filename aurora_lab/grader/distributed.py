@@ -1,0 +1,160 @@
+"""Grades a class on several machines by sending batches of notebooks to the workers of a Dask cluster.
+
+A worker needs only the same version of aurora-lab, since the notebooks' contents are sent to it.
+"""
+
+from __future__ import annotations
+
+import atexit
+import importlib
+import tempfile
+import threading
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import ExitStack
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from aurora_lab.emulator.runtime import ownership
+from aurora_lab.grader.batch import default_job_count, grade_notebooks
+from aurora_lab.grader.forked import SharedResources, sharing
+from aurora_lab.grader.grade import GRADER_MODULES, GradeOptions
+from aurora_lab.grader.report import Submission, submission_from_dict
+
+CONNECT_TIMEOUT_SECONDS = 20
+WORKER_TIMEOUT_SECONDS = 300.0
+"""How long to wait for the first worker. Machines can be slow to start."""
+POLL_SECONDS = 10.0
+"""How often to check whether there are still workers."""
+NOTIFY_AFTER_SECONDS = 3.0
+"""How long to wait before reporting that there are no workers."""
+ROUNDS_PER_BATCH = 3
+"""The batch size, as a multiple of a worker's parallel jobs. Some CPUs are idle during the last round."""
+
+
+class DistributedGradingError(Exception):
+    """The Dask workers are unreachable. The message says what to do."""
+
+
+def grade_on_dask(
+    address: str,
+    notebooks: Sequence[Path],
+    options: GradeOptions,
+    on_graded: Callable[[Submission], None],
+    notify: Callable[[str], None] = lambda _message: None,
+) -> None:
+    """Grade notebooks on the workers of the Dask scheduler at `address`. Raise DistributedGradingError.
+
+    Call `on_graded` with each submission, and `notify` with a message if there are no workers.
+    """
+    try:
+        distributed: Any = importlib.import_module("distributed")  # an optional dependency, for large classes
+    except ImportError as error:
+        raise DistributedGradingError(
+            "Grading on other machines needs Dask: uv run --group machines aurora-lab grade …"
+        ) from error
+    try:
+        client = distributed.Client(address, timeout=CONNECT_TIMEOUT_SECONDS)
+    except (OSError, ValueError) as error:
+        raise DistributedGradingError(f"No Dask scheduler answers at {address}: {error}") from error
+    with client:
+        workers = _WorkerMonitor(distributed, client, address, notify)
+        workers.require_worker()
+        job_counts = client.run(default_job_count).values()
+        # Large enough to keep a worker's CPUs busy, and small enough that every worker gets a batch.
+        batch_size = min(
+            ROUNDS_PER_BATCH * max(job_counts, default=1), -(-len(notebooks) // max(len(job_counts), 1))
+        )
+        batches = [notebooks[start : start + batch_size] for start in range(0, len(notebooks), batch_size)]
+        # If a worker is lost, another one grades its notebooks.
+        batch_by_future = {
+            client.submit(
+                grade_on_worker,
+                [path.read_bytes() for path in batch],
+                [path.name for path in batch],
+                options,
+                pure=False,
+            ): batch
+            for batch in batches
+        }
+        for future in workers.as_completed(batch_by_future):
+            batch = batch_by_future[future]
+            try:
+                graded = [submission_from_dict(item) for item in future.result()]
+            except Exception as error:  # a worker can raise any exception
+                graded = [Submission("", trouble=f"The worker failed: {error}") for _ in batch]
+            for path, item in zip(batch, graded, strict=True):
+                on_graded(replace(item, name=str(path)))
+
+
+class _WorkerMonitor:
+    """Waits for a scheduler's workers. Dask itself never reports that there are none."""
+
+    def __init__(self, distributed: Any, client: Any, address: str, notify: Callable[[str], None]) -> None:
+        self._distributed, self._client, self._address, self._notify = distributed, client, address, notify
+
+    def require_worker(self) -> None:
+        """Wait for a worker. Raise DistributedGradingError on timeout."""
+        command = f"uv run --group machines dask worker {self._address} --nthreads 1"
+        if self._wait_for_worker(NOTIFY_AFTER_SECONDS):
+            return
+        self._notify(
+            f"The scheduler at {self._address} has no workers. To start one on any machine: {command}"
+        )
+        if not self._wait_for_worker(WORKER_TIMEOUT_SECONDS):
+            raise DistributedGradingError(
+                f"The scheduler at {self._address} has had no workers for {WORKER_TIMEOUT_SECONDS / 60:g} "
+                "minutes. Start "
+                f"some, and run this again: {command}"
+            )
+
+    def as_completed(self, futures: Iterable[Any]) -> Iterator[Any]:
+        """Yield each future when it is done. Raise DistributedGradingError if all workers stay away."""
+        pending = set(futures)
+        while pending:
+            try:
+                result = self._distributed.wait(pending, timeout=POLL_SECONDS, return_when="FIRST_COMPLETED")
+            except self._distributed.TimeoutError:
+                self.require_worker()
+                continue
+            pending -= result.done
+            yield from result.done
+
+    def _wait_for_worker(self, seconds: float) -> bool:
+        try:
+            self._client.wait_for_workers(1, timeout=seconds)
+        except self._distributed.TimeoutError:
+            return False
+        return True
+
+
+def grade_on_worker(
+    contents: Sequence[bytes], names: Sequence[str], options: GradeOptions
+) -> list[dict[str, Any]]:
+    """Grade notebooks on this Dask worker, using all its CPUs."""
+    with tempfile.TemporaryDirectory(prefix=ownership.temp_prefix("sent")) as folder:
+        paths = []
+        for number, (name, content) in enumerate(zip(names, contents, strict=True)):
+            path = Path(folder, str(number), name)
+            path.parent.mkdir()
+            path.write_bytes(content)
+            paths.append(path)
+        shared = _worker_resources(options.runtime)
+        return [
+            item.as_dict()
+            for item in grade_notebooks(paths, replace(options, shared=shared), default_job_count())
+        ]
+
+
+def _worker_resources(runtime: str) -> SharedResources:
+    """Return this worker's shared resources, which are created once for all its batches."""
+    with _resources_lock:
+        if runtime not in _resources_by_runtime:
+            stack = ExitStack()
+            atexit.register(stack.close)
+            _resources_by_runtime[runtime] = stack.enter_context(sharing(runtime, *GRADER_MODULES))
+        return _resources_by_runtime[runtime]
+
+
+_resources_lock = threading.Lock()
+_resources_by_runtime: dict[str, SharedResources] = {}

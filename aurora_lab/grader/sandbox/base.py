@@ -1,0 +1,168 @@
+"""The interfaces that all sandbox levels implement, with their jobs and resource limits."""
+
+from __future__ import annotations
+
+import signal
+import sys
+import sysconfig
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Protocol
+
+import aurora_lab
+from aurora_lab.course.kernel_connection import find_psql_folder
+from aurora_lab.grader.sandbox import supervisor
+
+MEBIBYTE = 1 << 20
+
+SYSTEM_FOLDERS = ("/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32")
+ETC_FILES = (
+    *("passwd", "group", "nsswitch.conf", "hosts", "localtime", "ssl", "alternatives"),
+    *("ld.so.cache", "ld.so.conf", "ld.so.conf.d", "mime.types", "services", "protocols"),
+)
+"""The entries of /etc that a kernel needs."""
+
+
+class SandboxError(Exception):
+    """The requested sandbox level isn't available here. The message says why."""
+
+
+@dataclass(frozen=True, slots=True)
+class ResourceLimits:
+    """The resource limits of one submission."""
+
+    memory_bytes: int = 2048 * MEBIBYTE
+    """For all its processes together."""
+    processes: int = 100
+    tmpfs_bytes: int = 256 * MEBIBYTE
+    address_space_bytes: int = 6144 * MEBIBYTE
+    """Per process. A kernel and its libraries reserve far more than they use."""
+    file_size_bytes: int = 256 * MEBIBYTE
+    files: int = 10_000
+    """The number of files and folders."""
+    total_file_bytes: int = 512 * MEBIBYTE
+    cpu_seconds: int = 600
+    """Per process."""
+
+    def as_dict(self, has_dedicated_user: bool) -> dict[str, Any]:
+        """Return the limits for the supervisor's spec.
+
+        RLIMIT_NPROC counts per user, so it is set only if no other process runs as the kernel's user.
+        """
+        rlimits = {
+            "AS": self.address_space_bytes,
+            "FSIZE": self.file_size_bytes,
+            "CPU": self.cpu_seconds,
+            "CORE": 0,
+        }
+        if has_dedicated_user:
+            rlimits["NPROC"] = 4 * self.processes  # RLIMIT_NPROC also counts threads
+        return {
+            "memory": self.memory_bytes,
+            "processes": self.processes,
+            "temporary": self.tmpfs_bytes,
+            "files": self.files,
+            "stored": self.total_file_bytes,
+            "each": rlimits,
+        }
+
+
+DEFAULT_LIMITS = ResourceLimits()
+
+
+@dataclass(frozen=True, slots=True)
+class SandboxJob:
+    """A command to run in a sandbox, with the files and addresses that it may use."""
+
+    command: Sequence[str]
+    environment: Mapping[str, str]
+    folder: Path
+    """The working directory."""
+    writable: Sequence[Path]
+    """The folders that it may write to. They must already belong to the sandbox's user."""
+    private: Path
+    """A folder for the sandbox's own files, hidden from the command."""
+    doors: Sequence[tuple[str, int]] = ()
+    """The region's addresses. In a private network, init listens on them and passes the sockets to `bridge`."""
+    bridge: Path | None = None
+    limits: ResourceLimits = DEFAULT_LIMITS
+    visible: Sequence[Path] = ()
+    """Folders that it may read, besides `visible_paths`."""
+
+
+class SandboxedProcess(Protocol):
+    """A kernel that was started in a sandbox."""
+
+    def is_alive(self) -> bool:
+        """Return whether the kernel is still running."""
+
+    def exit_reason(self) -> str:
+        """Return a short sentence on why it exited, or "" if it is running or the reason is unknown."""
+
+    def cpu_seconds(self) -> float:
+        """Return the CPU time of its busiest process, or 0 if that is unknown."""
+
+    def terminate(self) -> None:
+        """Kill the kernel and all its descendants. May be called twice."""
+
+
+class Sandbox(Protocol):
+    """Starts the kernels of one submission, isolated from the grader."""
+
+    level: str
+    description: str
+    """A phrase that says how this level isolates a submission, and what it leaves open."""
+    has_private_network: bool
+    """Whether the region is reachable only through a bridge."""
+    guest_uid: int | None
+    """The kernel's uid, if it differs from ours and the kernel connects to the region directly."""
+
+    def chown_to_user(self, path: Path) -> None:
+        """Make the kernel's user the owner of a file or folder."""
+
+    def start(self, job: SandboxJob) -> SandboxedProcess:
+        """Start a kernel. Raise SandboxError if that fails."""
+
+    def close(self) -> None:
+        """Release the sandbox's own resources."""
+
+
+def describe_exit_code(code: int | None, limits: ResourceLimits) -> str:
+    """Return a sentence that explains the supervisor's exit code, or "" for None."""
+    if code is None:
+        return ""
+    reasons = {
+        supervisor.EXIT_MEMORY_LIMIT: f"It took more than {limits.memory_bytes // MEBIBYTE} MiB of memory and was ended.",
+        supervisor.EXIT_PROCESS_LIMIT: f"It started more than {limits.processes} processes, and all were ended.",
+        supervisor.EXIT_FILE_LIMIT: (
+            f"It kept more than {limits.files} files, or more than {limits.total_file_bytes // MEBIBYTE} MiB in files, "
+            "and was ended."
+        ),
+        0: "It ended itself.",
+    }
+    if code > 128 and code - 128 in set(signal.Signals):
+        return f"It was ended by {signal.Signals(code - 128).name}."
+    return reasons.get(code, f"It ended itself with the exit code {code}.")
+
+
+def visible_paths() -> list[Path]:
+    """Return the paths that a kernel may read: system programs, Python and this package, but not its checkout."""
+    paths = [Path(path) for path in SYSTEM_FOLDERS]
+    paths += [Path("/etc") / name for name in ETC_FILES]
+    package = Path(aurora_lab.__file__).resolve().parent
+    for folder in (sys.base_prefix, sys.prefix, sysconfig.get_path("purelib")):
+        paths += [Path(folder), Path(folder).resolve()]
+    paths.append(package)
+    tools = find_psql_folder()
+    if tools is not None:
+        paths.append(tools.resolve().parent)
+    existing = [path for path in dict.fromkeys(paths) if path.exists() or path.is_symlink()]
+    # Skip paths inside another visible folder.
+    return [path for path in existing if not any(other in path.parents for other in existing)]
+
+
+def hidden_folders() -> list[Path]:
+    """Return the folders of an installed package that a kernel must not see: checks and solutions."""
+    course = Path(aurora_lab.__file__).resolve().parent / "_course"
+    return [course / "checks", course / "solutions"]

@@ -1,0 +1,162 @@
+"""The strongest sandbox level: a container for each kernel, built from bind mounts of this machine's files."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import sys
+from pathlib import Path
+from typing import Any
+
+from docker.types import Mount  # type: ignore[import-not-found]
+
+from aurora_lab.emulator.runtime import container_engine
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.image import ensure_image
+from aurora_lab.emulator.runtime.processes import current_owner_id, is_owner_alive
+from aurora_lab.grader.sandbox import supervisor
+from aurora_lab.grader.sandbox.base import (
+    ResourceLimits,
+    SandboxedProcess,
+    SandboxError,
+    SandboxJob,
+    describe_exit_code,
+    hidden_folders,
+    visible_paths,
+)
+from aurora_lab.grader.sandbox.users import UidLease, lease_unused_uid
+
+OWNER_LABEL = "aurora-lab.grading"
+
+
+class ContainerSandbox:
+    """Runs kernels in containers without a network. The grader serves the listeners that they open inside."""
+
+    level = "container"
+    has_private_network = True
+    guest_uid: int | None = None
+    description = "in a container of its own, without a network other than its region"
+
+    def __init__(self) -> None:
+        """Raise RuntimeUnavailableError unless a container engine for this machine's platform responds."""
+        self._client = container_engine.connect()
+        try:
+            if not container_engine.matches_local_platform(self._client):
+                raise container_engine.RequestRejectedError(
+                    "it runs programs of another kind of machine than this one"
+                )
+            self._image = ensure_image(self._client).identifier
+            _remove_orphans(self._client)
+        except BaseException:
+            self._client.close()
+            raise
+        self._user: UidLease | None = lease_unused_uid() if os.geteuid() == 0 else None
+
+    def chown_to_user(self, path: Path) -> None:
+        if self._user:
+            os.chown(path, self._user.uid, self._user.uid, follow_symlinks=False)
+
+    def start(self, job: SandboxJob) -> SandboxedProcess:
+        spec = {
+            "command": list(job.command),
+            "environment": dict(job.environment),
+            "folder": str(job.folder),
+            "uid": None,
+            "doors": [list(address) for address in job.doors],
+            "bridge": str(job.bridge),
+            "writable": [str(path) for path in job.writable],
+            "limits": job.limits.as_dict(has_dedicated_user=False),
+        }
+        spec_file = job.private / "inside.json"
+        spec_file.write_text(json.dumps(spec))
+        spec_file.chmod(0o644)
+        program = Path(supervisor.__file__).resolve()
+        visible = (*visible_paths(), *job.visible)
+        mounts = [_bind_mount(path, read_only=True) for path in visible if not path.is_symlink()]
+        mounts += [_bind_mount(path, read_only=False) for path in job.writable]
+        mounts.append(Mount("/run/inside.json", str(spec_file), type="bind", read_only=True))
+        uid = self._user.uid if self._user else os.geteuid()
+        try:
+            with container_engine.translate_errors():
+                container = self._client.containers.run(
+                    self._image,
+                    [sys.executable, "-I", "-S", str(program), "inside", "/run/inside.json"],
+                    entrypoint=[],
+                    detach=True,
+                    user=f"{uid}:{uid if self._user else os.getegid()}",
+                    network_mode="none",
+                    read_only=True,
+                    mounts=mounts,
+                    tmpfs={
+                        "/tmp": f"mode=1777,size={job.limits.tmpfs_bytes}",
+                        **{
+                            str(folder): "mode=0755,size=4k,ro"
+                            for folder in hidden_folders()
+                            if folder.is_dir()
+                        },
+                    },
+                    mem_limit=job.limits.memory_bytes,
+                    pids_limit=4 * job.limits.processes,
+                    cap_drop=["ALL"],
+                    security_opt=["no-new-privileges", "label=disable"],
+                    labels={OWNER_LABEL: current_owner_id()},
+                )
+        except RuntimeUnavailableError as error:
+            raise SandboxError(str(error)) from error
+        return _ContainerKernel(container, job.limits)
+
+    def close(self) -> None:
+        self._client.close()
+        if self._user:
+            self._user.release()
+
+
+class _ContainerKernel:
+    def __init__(self, container: Any, limits: ResourceLimits) -> None:
+        self._container = container
+        self._limits = limits
+        self._exit_code: int | None = None
+
+    def is_alive(self) -> bool:
+        if self._exit_code is None:
+            try:
+                self._container.reload()
+            except (container_engine.NotFoundError, container_engine.APIError):
+                self._exit_code = 137
+            else:
+                state = self._container.attrs["State"]
+                if state["Status"] not in ("created", "running"):
+                    self._exit_code = (
+                        supervisor.EXIT_MEMORY_LIMIT if state.get("OOMKilled") else int(state["ExitCode"])
+                    )
+        return self._exit_code is None
+
+    def exit_reason(self) -> str:
+        self.is_alive()
+        return describe_exit_code(self._exit_code, self._limits)
+
+    def cpu_seconds(self) -> float:
+        return 0.0  # container engines take a second to report it
+
+    def terminate(self) -> None:
+        self.is_alive()
+        if self._exit_code is None:
+            self._exit_code = 137
+        with contextlib.suppress(container_engine.NotFoundError, container_engine.APIError):
+            self._container.remove(force=True)
+
+
+def _remove_orphans(client: Any) -> None:
+    """Remove the exited containers that killed graders have left behind."""
+    with container_engine.translate_errors():
+        for container in client.containers.list(
+            all=True, filters={"label": OWNER_LABEL}, ignore_removed=True
+        ):
+            if not is_owner_alive(container.labels[OWNER_LABEL]):
+                with contextlib.suppress(container_engine.NotFoundError, container_engine.APIError):
+                    container.remove(force=True)
+
+
+def _bind_mount(path: Path, read_only: bool) -> Any:
+    return Mount(str(path), str(path), type="bind", read_only=read_only)

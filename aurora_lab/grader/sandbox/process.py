@@ -1,0 +1,174 @@
+"""The sandbox levels "user" and "limits", which run a kernel under a supervisor process on this machine."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import subprocess
+import sys
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any, Protocol
+
+import psutil
+
+from aurora_lab.grader.forked import NOTHING_SHARED, SharedResources
+from aurora_lab.grader.sandbox import supervisor
+from aurora_lab.grader.sandbox.base import (
+    ResourceLimits,
+    SandboxedProcess,
+    SandboxJob,
+    describe_exit_code,
+    hidden_folders,
+    visible_paths,
+)
+from aurora_lab.grader.sandbox.users import UidLease
+
+STOP_TIMEOUT_SECONDS = 10.0
+
+
+class SupervisorProcess(Protocol):
+    """The parent process of a kernel, which enforces its limits."""
+
+    pid: int
+
+    def poll(self) -> int | None:
+        """Return the exit code, or None if it is still running."""
+
+    def disconnect(self) -> None:
+        """Close the connection to the supervisor, which then kills the kernel and exits."""
+
+    def wait(self, seconds: float | None = None) -> int | None:
+        """Return the exit code, or None if it is still running after `seconds`."""
+
+    def kill(self) -> None:
+        """Send SIGKILL to the supervisor."""
+
+
+class _SpawnedSupervisor:
+    """A supervisor that was started as a subprocess instead of being forked by the fork server."""
+
+    def __init__(self, process: subprocess.Popen[bytes]) -> None:
+        self._process = process
+        self.pid = process.pid
+        self.poll = process.poll
+        self.kill = process.kill
+
+    def disconnect(self) -> None:
+        if self._process.stdin is not None:
+            with contextlib.suppress(OSError):
+                self._process.stdin.close()
+
+    def wait(self, seconds: float | None = None) -> int | None:
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            self._process.wait(seconds)
+        return self._process.returncode
+
+
+class _SupervisedKernel:
+    def __init__(self, supervisor_process: SupervisorProcess, limits: ResourceLimits) -> None:
+        self._supervisor = supervisor_process
+        self._limits = limits
+
+    def is_alive(self) -> bool:
+        return self._supervisor.poll() is None
+
+    def exit_reason(self) -> str:
+        return describe_exit_code(self._supervisor.poll(), self._limits)
+
+    def cpu_seconds(self) -> float:
+        cpu_times = [0.0]
+        with contextlib.suppress(psutil.Error):
+            for process in psutil.Process(self._supervisor.pid).children(recursive=True):
+                with contextlib.suppress(psutil.Error):
+                    times = process.cpu_times()
+                    cpu_times.append(times.user + times.system)
+        return max(cpu_times)
+
+    def terminate(self) -> None:
+        self._supervisor.disconnect()
+        if self._supervisor.wait(STOP_TIMEOUT_SECONDS) is None:
+            self._supervisor.kill()
+            self._supervisor.wait()
+
+
+class ProcessSandbox:
+    """Runs kernels with resource limits and, given a leased uid, as that user and optionally in namespaces."""
+
+    def __init__(
+        self, user: UidLease | None, namespaces: bool, shared: SharedResources = NOTHING_SHARED
+    ) -> None:
+        self._user = user
+        self._shared = shared
+        self._namespaces = namespaces
+        self.has_private_network = namespaces
+        self.guest_uid = user.uid if user and not namespaces else None
+        self.level = "user" if user else "limits"
+        if user and namespaces:
+            self.description = (
+                "as another user, in namespaces of its own, without a network other than its region"
+            )
+        elif user:
+            self.description = (
+                "as another user with limits; this machine allows no namespaces, so that files which everybody "
+                "may read, and the network, are open to it"
+            )
+        else:
+            requirement = (
+                "Python and aurora-lab in folders that every user may read" if os.geteuid() == 0 else "root"
+            )
+            self.description = (
+                "as you, with limits only: a submission can read what you can read, the checks and solutions "
+                f"too (a container engine, or {requirement}, would keep it apart)"
+            )
+
+    def chown_to_user(self, path: Path) -> None:
+        if self._user:
+            os.chown(path, self._user.uid, self._user.uid, follow_symlinks=False)
+
+    def start(self, job: SandboxJob) -> SandboxedProcess:
+        root = job.private / "root"
+        root.mkdir(exist_ok=True)
+        uid = self._user.uid if self._user else None
+        spec = {
+            "command": list(job.command),
+            "environment": dict(job.environment),
+            "folder": str(job.folder),
+            "namespaces": self._namespaces,
+            "root": str(root),
+            "visible": [str(path) for path in (*visible_paths(), *job.visible)],
+            "hidden": [str(path) for path in hidden_folders()],
+            "writable": [str(path) for path in job.writable],
+            "uid": uid,
+            "gid": uid,
+            "doors": [list(address) for address in job.doors] if self._namespaces else [],
+            "bridge": str(job.bridge),
+            "limits": job.limits.as_dict(has_dedicated_user=self._user is not None),
+        }
+        return _SupervisedKernel(_start_supervisor(spec, job.private, self._shared), job.limits)
+
+    def close(self) -> None:
+        if self._user:
+            self._user.release()
+
+
+def _start_supervisor(
+    spec: Mapping[str, Any], private_folder: Path, shared: SharedResources
+) -> SupervisorProcess:
+    spec_file = private_folder / "keeper.json"
+    spec_file.write_text(json.dumps(spec))
+    with (private_folder / "keeper.log").open("ab") as log:
+        child = shared.fork_supervisor(spec_file, log)
+        if child is not None:
+            return child
+        process = subprocess.Popen(
+            [sys.executable, "-I", "-S", supervisor.__file__, "keep", str(spec_file)],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.DEVNULL,
+            stderr=log,
+            # The grader handles Ctrl-C itself, so the supervisor must not receive it.
+            start_new_session=True,
+            env={},
+        )
+    return _SpawnedSupervisor(process)

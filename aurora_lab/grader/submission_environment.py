@@ -1,0 +1,253 @@
+"""The environment in which a submission runs: its copy of the region's home, its folders and its kernels.
+
+The submission's home differs from the region's in three ways. It has no token, key or state. Its checks only answer
+"noted", because the grader decides outside the sandbox. Whatever is written there is untrusted.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import shutil
+import stat
+import sysconfig
+import tempfile
+from collections.abc import Iterable
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from aurora_lab.course.checker import describe_exercise, grading_info_path
+from aurora_lab.course.exercises import Lesson
+from aurora_lab.course.kernel_connection import find_psql_folder
+from aurora_lab.course.views.live_map import MAP_MODE_ENV_VAR
+from aurora_lab.emulator.client import launchers
+from aurora_lab.emulator.client.client import RegionError, endpoint_socket_addresses
+from aurora_lab.emulator.client.environment import activation_change
+from aurora_lab.emulator.controlplane.home import Home
+from aurora_lab.emulator.endpoints.addresses import ALL_INTERFACES
+from aurora_lab.emulator.runtime import ownership
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.environment import Audience
+from aurora_lab.emulator.runtime.mysql.binaries import default_version, ensure_mysql_binaries
+from aurora_lab.emulator.runtime.ports import is_port_free
+from aurora_lab.grader import aws_server
+from aurora_lab.grader.forked import INHERITED_VARIABLES
+from aurora_lab.grader.fresh_region import FreshRegion
+from aurora_lab.grader.kernel import (
+    MAX_SOCKET_FOLDER_BYTES,
+    GradingKernel,
+    kernel_command,
+    write_connection_file,
+)
+from aurora_lab.grader.sandbox import supervisor
+from aurora_lab.grader.sandbox.base import (
+    DEFAULT_LIMITS,
+    ResourceLimits,
+    Sandbox,
+    SandboxedProcess,
+    SandboxJob,
+    visible_paths,
+)
+from aurora_lab.grader.sandbox.bridge import Address, NetworkBridge
+from aurora_lab.testing import mysql_by_address
+
+MAX_RECORD_BYTES = 1_000_000
+SYSTEM_PATH = "/usr/local/bin:/usr/bin:/bin"
+MYSQL_PORT = 3306
+
+
+class SubmissionEnvironment:
+    """The folders and sandbox of one submission. All kernels that it starts share the same folders."""
+
+    def __init__(
+        self, region: FreshRegion, sandbox: Sandbox, lesson: Lesson, limits: ResourceLimits = DEFAULT_LIMITS
+    ) -> None:
+        """Raise RuntimeUnavailableError if the lesson needs MySQL and it is unavailable or unreachable here."""
+        if (
+            lesson.needs_mysql
+            and sandbox.has_private_network
+            and not is_port_free(region.info.address, MYSQL_PORT)
+        ):
+            # Clusters would fall back to a random port, but the listeners are opened before any cluster exists.
+            raise RuntimeUnavailableError(
+                f"Lesson {lesson.id} needs port {MYSQL_PORT} of {region.info.address}, which another program has. "
+                "Stop that program while you grade."
+            )
+        program_names = launchers.MYSQL_PROGRAMS if lesson.needs_mysql else ()
+        self._mysql_programs = [ensure_mysql_binaries(default_version()).path(name) for name in program_names]
+        """MySQL's client programs, if the lesson needs them."""
+        self.region = region
+        self._limits = limits
+        self.sandbox = sandbox
+        self._lesson = lesson
+        self._kernel_count = 0
+        self._private_folder = Path(tempfile.mkdtemp(prefix="notes-", dir=region.folder))
+        self.shared_folder = region.folder / "share"
+        self.home = Home(self.shared_folder / "home")
+        self.work_folder = self.shared_folder / "work"
+        self._create_home()
+
+    def start_kernel(self) -> GradingKernel:
+        """Start a kernel in the sandbox. Raise KernelDiedError or SandboxError.
+
+        The files of earlier kernels are kept, unless they exceed the limits.
+        """
+        self._kernel_count += 1
+        if supervisor.exceeds_file_limits(
+            [str(self.shared_folder)], self._limits.as_dict(has_dedicated_user=False)
+        ):
+            shutil.rmtree(self.shared_folder, ignore_errors=True)
+            self._create_home()
+        folder = self.region.folder / f"k{self._kernel_count}"
+        if len(os.fsencode(folder)) > MAX_SOCKET_FOLDER_BYTES:
+            folder = Path(tempfile.mkdtemp(prefix=ownership.temp_prefix("kernel", "/tmp"), dir="/tmp"))
+        folder.mkdir(exist_ok=True, mode=0o700)
+        connection = write_connection_file(folder)
+        (folder / "bin").mkdir()
+        if aws_cli := launchers.find_aws_cli({"PATH": SYSTEM_PATH}):
+            launchers.write_aws_launcher(folder / "bin" / "aws", aws_cli)
+        else:
+            aws_server.install_client(
+                folder / "bin", folder / "aws", Path(sysconfig.get_path("scripts")) / "aws"
+            )
+        for program in self._mysql_programs:
+            mysql_by_address.install_launcher(folder / "bin", program)
+        bridge = (
+            NetworkBridge(folder / "b", self._listen_addresses(), self._endpoint_addresses)
+            if self.sandbox.has_private_network
+            else None
+        )
+        for path in (folder, connection):
+            self.sandbox.chown_to_user(path)
+        job = SandboxJob(
+            command=kernel_command(connection, folder / "aws"),
+            environment=self._kernel_environment(folder / "bin"),
+            folder=self.work_folder,
+            writable=(self.shared_folder, folder),
+            private=self._private_folder,
+            doors=self._listen_addresses(),
+            bridge=bridge.path if bridge else None,
+            limits=self._limits,
+            # The parent folder also contains the programs' libraries.
+            visible=[
+                program.parents[1]
+                for program in self._mysql_programs[:1]
+                if set(program.parents).isdisjoint(visible_paths())
+            ],
+        )
+        connection_info = json.loads(connection.read_text())
+        process = _KernelWithCleanup(self.sandbox.start(job), bridge, folder)
+        return GradingKernel(process, connection_info)
+
+    def read_evidence(self, exercise: str) -> dict[str, Any]:
+        """Return the evidence that the notebook recorded for an exercise, or {} if the record is invalid."""
+        text = read_untrusted_file(self.shared_folder, ("home", "course", f"lesson-{self._lesson.id}.json"))
+        try:
+            record = json.loads(text)
+            evidence = record[exercise]["evidence"]
+        except (ValueError, KeyError, TypeError, RecursionError):
+            return {}
+        return evidence if isinstance(evidence, dict) else {}
+
+    def close(self) -> None:
+        shutil.rmtree(self._private_folder, ignore_errors=True)
+
+    def _create_home(self) -> None:
+        if self.sandbox.guest_uid is not None:
+            # The region rejects other local users unless they are listed here.
+            self.region.home.guests_file.write_text(f"user {self.sandbox.guest_uid}\n")
+        checker_file = grading_info_path(self.home)
+        for folder in (
+            self.shared_folder,
+            self.home.folder,
+            self.home.certificates,
+            checker_file.parent,
+            self.work_folder,
+        ):
+            folder.mkdir(mode=0o700)
+        # Pid 1 exists in every namespace, so the region appears to be running.
+        self.home.write_info(replace(self.region.info, token="", pid=1))
+        shutil.copyfile(self.region.home.ca_file, self.home.ca_file)
+        (self.home.folder / "aws-config").touch()
+        redacted = {"hints": 0, "right": "", "why": ""}
+        exercises = [describe_exercise(exercise) | redacted for exercise in self._lesson.exercises.values()]
+        checker_file.write_text(json.dumps({"exercises": exercises}))
+        for path in (self.shared_folder, *self.shared_folder.rglob("*")):
+            self.sandbox.chown_to_user(path)
+
+    def _listen_addresses(self) -> list[tuple[str, int]]:
+        info = self.region.info
+        if self._mysql_programs:  # each MySQL endpoint gets its own address, which isn't known yet
+            return [("127.0.0.1", info.http_port), (ALL_INTERFACES, info.port), (ALL_INTERFACES, MYSQL_PORT)]
+        return [("127.0.0.1", info.http_port), (info.address, info.port)]
+
+    def _endpoint_addresses(self) -> list[Address]:
+        """Return the addresses on which the region's endpoints currently listen."""
+        info = self.region.info
+        with contextlib.suppress(RegionError):
+            return [(info.address, info.port), *endpoint_socket_addresses(self.region.home).values()]
+        return []
+
+    def _kernel_environment(self, bin_folder: Path) -> dict[str, str]:
+        """Return the kernel's environment variables. Only the time zone is inherited from the grader."""
+        base = {name: os.environ[name] for name in INHERITED_VARIABLES if name in os.environ}
+        base |= {"PATH": SYSTEM_PATH, "HOME": str(self.work_folder), "USER": "learner", "LOGNAME": "learner"}
+        variables = activation_change(
+            self.home, self.region.info, find_psql_folder(), base, audience=Audience.NOTEBOOK
+        ).apply(base)
+        variables["PATH"] = f"{bin_folder}{os.pathsep}{variables['PATH']}"
+        return {
+            **variables,
+            "IPYTHONDIR": str(self.shared_folder / "ipython"),
+            "PYTHONDONTWRITEBYTECODE": "1",
+            MAP_MODE_ENV_VAR: "still",
+        }
+
+
+class _KernelWithCleanup:
+    """A sandboxed kernel whose bridge and folder are removed when it is terminated."""
+
+    def __init__(self, process: SandboxedProcess, bridge: NetworkBridge | None, folder: Path) -> None:
+        self._process = process
+        self._bridge = bridge
+        self._folder = folder
+
+    def is_alive(self) -> bool:
+        return self._process.is_alive()
+
+    def exit_reason(self) -> str:
+        return self._process.exit_reason()
+
+    def cpu_seconds(self) -> float:
+        return self._process.cpu_seconds()
+
+    def terminate(self) -> None:
+        self._process.terminate()
+        if self._bridge:
+            self._bridge.close()
+        shutil.rmtree(self._folder, ignore_errors=True)
+
+
+def read_untrusted_file(root: Path, parts: Iterable[str]) -> bytes:
+    """Read a file below a folder that the submission may change at any time.
+
+    Return b"" unless it is a small regular file. This never follows symlinks and never blocks.
+    """
+    *folders, name = parts
+    with contextlib.ExitStack() as stack:
+        try:
+            dir_fd = os.open(root, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
+            stack.callback(os.close, dir_fd)
+            for folder in folders:
+                dir_fd = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=dir_fd)
+                stack.callback(os.close, dir_fd)
+            fd = os.open(name, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=dir_fd)
+            stack.callback(os.close, fd)
+            if not stat.S_ISREG(os.fstat(fd).st_mode):
+                return b""
+            content = os.read(fd, MAX_RECORD_BYTES + 1)
+        except OSError:
+            return b""
+    return content if len(content) <= MAX_RECORD_BYTES else b""

@@ -1,0 +1,233 @@
+"""Identifies who submitted a file, from the names that platforms give to files and folders, and from the roster.
+
+    Canvas        smithann_LATE_4711_815_05_hands_on_psql.ipynb, also a zip with such a name
+    Moodle        Ann Smith_4711_assignsubmission_file/05_hands_on_psql.ipynb
+    ILIAS         Abgaben/Smith_Ann_asmith_4711/05_hands_on_psql.ipynb
+    Blackboard    Lesson 05_asmith_attempt_2026-12-01-18-00-00_05_hands_on_psql.ipynb
+    Brightspace   4711-815 - Ann Smith - Dec 1, 2026 600 PM/05_hands_on_psql.ipynb
+    Sakai         Smith, Ann(asmith)/Submission attachment(s)/05_hands_on_psql.ipynb
+    a workshop    learners/ann/aurora-lab/05_hands_on_psql.ipynb
+    others        ann/05_hands_on_psql.ipynb; Gradescope's export has submission_4711/…
+
+The outermost matching name counts, because the platform didn't choose the names inside it.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from functools import cache
+from itertools import pairwise
+from pathlib import Path, PurePosixPath
+
+from aurora_lab.course.places import find_places
+from aurora_lab.grader.submissions.discovery import REGION_FOLDER, WORKSPACE_FOLDER, SubmittedFile
+from aurora_lab.grader.submissions.folder_layout import assign_learner_folders
+from aurora_lab.grader.submissions.roster import Roster, Submitter
+
+FEEDBACK_FILE = "feedback.html"
+MOODLE_PATTERN = re.compile(r"(?P<name>.+?)_(?P<id>\d+)_assignsubmission_\w+")
+CANVAS_PATTERN = re.compile(r"(?P<name>[^_]+)(?P<late>_[^\W\d_a-z]+)?_(?P<id>\d+)_(?P<file>\d{3,})_.+")
+ILIAS_PATTERN = re.compile(r"(?P<last>.+)_(?P<first>[A-Z][^_]*)_(?P<id>[^_]+|[a-z].*)_(?P<number>\d+)")
+BLACKBOARD_PATTERN = re.compile(r".+?_(?P<id>.+)_attempt_\d{4}(?:-\d\d){5}(?:_.*|\..*)?")
+BRIGHTSPACE_PATTERN = re.compile(r"\d+-\d+ - (?P<name>.+?) - .+")
+SAKAI_PATTERN = re.compile(r"(?P<name>[^,()]+, [^()]+?) ?\((?P<id>[^()\s]{3,})\)")
+CLASS_FOLDER_PATTERN = re.compile(
+    r"\d\d_[a-z_]+|(?:submissions?|hand(?:ed)?[ _-]?ins?|class|course|group|homeworks?|assignments?|exercises?|lessons?"
+    r"|notebooks?|weeks?|day|sheet|abgaben?|einreichungen?|klasse|kurs|gruppe|hausaufgaben?|aufgaben?|übung(?:en)?"
+    r"|uebung(?:en)?|lektion(?:en)?|woche|tag|blatt|classe|rendus?|devoirs?|semaine|entregas?|tareas?|semana)"
+    r"[ _-]*\w{0,3}",
+    re.IGNORECASE,
+)
+"""Matches the name of a folder that holds several people's work."""
+
+
+def identify_submitters(files: Sequence[SubmittedFile], roster: Roster | None = None) -> list[Submitter]:
+    """Return who submitted each file. The name is empty if the path doesn't show it."""
+    folders = _find_learner_folders(files)
+    people = [
+        _identify_by_platform(file, roster)
+        or (_identify_by_roster(file, roster) if roster else None)
+        or _person_from_folder(folders[number])
+        for number, file in enumerate(files)
+    ]
+    return _strip_group_prefixes(people, roster) if roster else people
+
+
+def _strip_group_prefixes(people: Sequence[Submitter], roster: Roster) -> list[Submitter]:
+    """Remove the group name that Moodle may put before a learner's, as in `Group A-Ann Smith`."""
+    names = {person.name for person in people if person.feedback_path.startswith("moodle/")}
+    if not all("-" in name for name in names):
+        return list(people)
+    # A single Mary-Ann Smith who isn't in the roster must not be taken for Ann Smith.
+    groups = [name.partition("-")[0] for name in names]
+    if len(groups) == 1 and not re.search(r"[\s\d]", groups[0]):
+        return list(people)
+    return [_strip_group_prefix(person, roster) if person.name in names else person for person in people]
+
+
+def _strip_group_prefix(person: Submitter, roster: Roster) -> Submitter:
+    """Try each hyphen as the end of the group name, and return the first remainder that is in the roster."""
+    ends = [match.end() for match in re.finditer("-", person.name)]
+    candidates = [person, *(replace(person, name=person.name[end:]) for end in ends)]
+    return next((candidate for candidate in candidates if roster.find_row(candidate) is not None), person)
+
+
+def moodle_feedback_path(name: str, number: str) -> str:
+    """Return where Moodle expects a learner's feedback. Moodle reads the number after the first underscore."""
+    return f"moodle/{name.replace('_', ' ')}_{number}_assignsubmission_file/{FEEDBACK_FILE}"
+
+
+def is_late(file: SubmittedFile) -> bool:
+    """Return whether Canvas marked the file as late."""
+    return any(match["late"] for part in _path_parts(file) if (match := CANVAS_PATTERN.fullmatch(part)))
+
+
+def _identify_by_platform(file: SubmittedFile, roster: Roster | None) -> Submitter | None:
+    for part in (*file.root.parts, *_path_parts(file)):
+        if match := MOODLE_PATTERN.match(part):
+            return Submitter(match["name"], match["id"], moodle_feedback_path(match["name"], match["id"]))
+    zip_name = file.root.name if file.root.suffix.lower() == ".zip" else ""
+    for part in (zip_name, *_path_parts(file)):
+        # Skip folders, which may have names like `course_12_2026_handed_in`. `_find_learner_folders` compares them
+        # all.
+        if ("." in part or part == _path_parts(file)[-1]) and (match := CANVAS_PATTERN.fullmatch(part)):
+            return _person_from_canvas_match(match)
+        if match := BLACKBOARD_PATTERN.fullmatch(part):
+            return _parse_blackboard_name(match["id"], roster)
+        if match := BRIGHTSPACE_PATTERN.fullmatch(part):
+            return Submitter(match["name"])
+        if match := SAKAI_PATTERN.fullmatch(part):
+            return Submitter(match["name"], match["id"])
+    return _identify_by_workshop_home(file)
+
+
+def _identify_by_workshop_home(file: SubmittedFile) -> Submitter | None:
+    folders = _folder_names(file)
+    if WORKSPACE_FOLDER in folders[1:]:
+        return Submitter(folders[folders.index(WORKSPACE_FOLDER, 1) - 1])
+    home = file.root if file.root.is_dir() else file.root.parent
+    is_learner_home = home.name == WORKSPACE_FOLDER and (home.parent / REGION_FOLDER).is_dir()
+    return Submitter(home.parent.name) if is_learner_home else None
+
+
+def _identify_by_roster(file: SubmittedFile, roster: Roster) -> Submitter | None:
+    """Return the first name in the path that is in the roster, trying folders before the file's name."""
+    candidates = map(
+        _person_from_folder,
+        (_strip_zip_suffix(file.root.name), *_folder_names(file), *_names_in_file_name(file)),
+    )
+    return next((person for person in candidates if roster.find_row(person) is not None), None)
+
+
+def _names_in_file_name(file: SubmittedFile) -> Iterator[str]:
+    """Yield candidate learner names from a file name such as `05_hands_on_psql_ann_smith (1).ipynb`."""
+    name = re.sub(r"^copy of | - copy\b", "", PurePosixPath(file.relative_path).name, flags=re.IGNORECASE)
+    # A name may also contain dots, as in `ann.smith.ipynb`.
+    for base_name in (re.split(r"(?i)\.(?:ipynb|py|json|txt|bin)\b", name)[0], name.partition(".")[0]):
+        stem = base_name
+        for lesson in _lesson_stems():
+            stem = stem.replace(lesson, "")
+        yield re.sub(r"[\W\d_]+", " ", stem).strip()
+        yield stem.strip(" _-")
+
+
+@cache
+def _lesson_stems() -> list[str]:
+    return [path.stem for path in find_places().lessons.glob("*.ipynb")]
+
+
+def _find_learner_folders(files: Sequence[SubmittedFile]) -> list[str]:
+    """Return the learner's folder in each file's path, or "" if there is none."""
+    top_folders: dict[Path, set[tuple[str, ...]]] = defaultdict(set)
+    for file in files:
+        top_folders[file.root].add(_folder_names(file)[:1])
+    groups: dict[Path | None, dict[int, tuple[str, ...]]] = defaultdict(dict)
+    for number, file in enumerate(files):
+        # Folders and files that were passed one by one, as with `class/*`, each belong to one learner.
+        is_personal = _is_explicit_file(file) or (len(top_folders) > 1 and len(top_folders[file.root]) < 2)
+        parents = file.root.parent.parts if is_personal else ()
+        if is_personal and not _is_explicit_file(file):
+            parents = (*parents, _strip_zip_suffix(file.root.name))
+        groups[None if is_personal else file.root][number] = (*parents, *_folder_names(file))
+    folders = [""] * len(files)
+    for root, paths in groups.items():
+        level = _learner_folder_depth(list(paths.values()), is_explicit=root is None)
+        names = {number: "".join(path[level : level + 1]) for number, path in paths.items()}
+        first_name = next(iter(names.values()))
+        is_one_learner = bool(
+            ILIAS_PATTERN.fullmatch(first_name) or (len(names) == 1 and CANVAS_PATTERN.fullmatch(first_name))
+        )
+        # With `class/*`, one learner's folder may be next to folders that hold several learners.
+        has_siblings = len(groups) > 1 and not any(_is_explicit_file(files[number]) for number in names)
+        if (root is not None or has_siblings) and not CLASS_FOLDER_PATTERN.fullmatch(first_name):
+            # A folder with several notebooks of the same lesson belongs to a class.
+            is_one_learner |= _are_distinct_lessons([files[number] for number in names])
+        if len(set(names.values())) > 1 or is_one_learner:
+            subpaths = {number: path[level:] for number, path in paths.items()}
+            owner_folders = assign_learner_folders(
+                subpaths, lambda numbers: _are_distinct_lessons([files[index] for index in numbers])
+            )
+            for number, name in owner_folders.items():
+                folders[number] = name
+    return folders
+
+
+def _are_distinct_lessons(files: Sequence[SubmittedFile]) -> bool:
+    """Return whether there is only one file, or each is named after a different lesson."""
+    lessons = [lesson for file in files for lesson in _lesson_stems() if lesson in file.relative_path]
+    return len(files) == 1 or len(set(lessons)) == len(files)
+
+
+def _learner_folder_depth(paths: Sequence[tuple[str, ...]], *, is_explicit: bool) -> int:
+    """Return the first depth at which folder names differ and aren't generic, such as `week 1`."""
+    levels = [{path[depth] for path in paths} for depth in range(min(map(len, paths)))]
+    for level, (names, child_names) in enumerate(zip(levels, [*levels[1:], set[str]()], strict=False)):
+        are_people = all(ILIAS_PATTERN.fullmatch(name) or CANVAS_PATTERN.fullmatch(name) for name in names)
+        if are_people and (len(names) > 1 or len(child_names) < 2):
+            return level
+    for level, (names, child_names) in enumerate(pairwise(levels)):
+        is_common = len(names) == 1 and (is_explicit or len(child_names) > 1)
+        if not is_common and not all(map(CLASS_FOLDER_PATTERN.fullmatch, names)):
+            return level
+    return max(len(levels) - 1, 0)
+
+
+def _parse_blackboard_name(text: str, roster: Roster | None) -> Submitter:
+    """Return the suffix of `text` that is in the roster. Assignment and user names may both have underscores."""
+    ends = [0, *(match.end() for match in re.finditer("_", text))]
+    people = [Submitter(text[end:], text[end:]) for end in ends]
+    return next((person for person in people if roster and roster.find_row(person) is not None), people[0])
+
+
+def _person_from_canvas_match(match: re.Match[str]) -> Submitter:
+    page = f"canvas/{match['name']}_{match['id']}_{match['file']}_{FEEDBACK_FILE}"
+    return Submitter(match["name"], match["id"], page)
+
+
+def _person_from_folder(folder: str) -> Submitter:
+    if match := CANVAS_PATTERN.fullmatch(folder):
+        return _person_from_canvas_match(match)
+    if match := ILIAS_PATTERN.fullmatch(folder):
+        name = f"{match['first']} {match['last'].replace('_', ' ')}"
+        return Submitter(name, match["id"], f"ilias/multi_feedback/{folder}/{FEEDBACK_FILE}")
+    return Submitter(folder)
+
+
+def _is_explicit_file(file: SubmittedFile) -> bool:
+    """Return whether the file itself was passed as an argument, rather than its folder or zip."""
+    return file.relative_path == file.root.name
+
+
+def _path_parts(file: SubmittedFile) -> list[str]:
+    return file.relative_path.replace("\\", "/").split("/")
+
+
+def _folder_names(file: SubmittedFile) -> tuple[str, ...]:
+    return tuple(map(_strip_zip_suffix, _path_parts(file)[:-1]))
+
+
+def _strip_zip_suffix(name: str) -> str:
+    return re.sub(r"\.zip$", "", name, flags=re.IGNORECASE)

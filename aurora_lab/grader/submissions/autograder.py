@@ -1,0 +1,149 @@
+"""Writes the results file for a platform whose autograder runs aurora-lab on one learner's submission.
+
+    Classroom 50   result.json in the current folder; environment variables identify the learner and submission
+    Gradescope     /autograder/results/results.json
+
+Outside the platform, both files go into the current folder. Both platforms read the file only after exit code 0, so
+the learner's mistakes are reported in the file. Of several notebooks for one lesson, the best counts.
+
+Neither format can express "no score". So no file is written if the grader itself fails, as on an overloaded machine.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Callable, Mapping, Sequence
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+from aurora_lab.grader.grade import Result
+from aurora_lab.grader.lesson_info import extra_exercise_ids
+from aurora_lab.grader.report import Submission
+
+
+def _classroom50_report(submissions: Sequence[Submission], environ: Mapping[str, str]) -> dict[str, Any]:
+    tests: list[dict[str, Any]] = [
+        {
+            "test-name": result.item,
+            "passed": result.passed,
+            "score": result.points,
+            "max-score": result.of,
+            "output": _format_result(result),
+        }
+        for submission in submissions
+        for result in submission.results
+    ]
+    tests += [
+        {
+            "test-name": submission.name,
+            "passed": False,
+            "score": 0,
+            "max-score": 0,
+            "output": note,
+        }
+        for submission in submissions
+        for note in _submission_notes(submission)
+    ]
+    commit = environ.get("COMMIT_URL", "")
+    return {
+        "schema": "classroom50/result/v1",
+        "classroom": environ.get("CLASSROOM", ""),
+        "assignment": environ.get("ASSIGNMENT", ""),
+        "assignment_type": environ.get("ASSIGNMENT_TYPE") or "individual",
+        "owner": environ.get("OWNER") or environ.get("USERNAME", ""),
+        "submission": environ.get("SUBMISSION_TAG", ""),
+        "commit": commit,
+        "release": environ.get("RELEASE_URL", ""),
+        "review": environ.get("REVIEW_URL") or commit,
+        "datetime": datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ"),
+        "score": sum(submission.points for submission in submissions),
+        "max-score": sum(submission.max_points for submission in submissions),
+        "tests": tests,
+    }
+
+
+def _gradescope_report(submissions: Sequence[Submission], _environ: Mapping[str, str]) -> dict[str, Any]:
+    tests = [
+        {
+            "name": result.item,
+            "score": result.points,
+            "max_score": result.of,
+            "status": "passed" if result.passed else "failed",
+            "output": _format_result(result),
+            "output_format": "text",
+        }
+        for submission in submissions
+        for result in submission.results
+    ]
+    errors = [
+        f"{submission.name}: not graded. {submission.trouble}"
+        for submission in submissions
+        if submission.trouble
+    ]
+    notes = [
+        f"{submission.name}: {note}"
+        for submission in submissions
+        if not submission.trouble
+        for note in _submission_notes(submission)
+    ]
+    notes += [
+        f"{submission.name}: {submission.points} of {submission.max_points} points{submission.points_breakdown}"
+        for submission in submissions
+        if submission.points_breakdown
+    ]
+    output = "\n".join([*errors, *notes])
+    return {"score": sum(submission.points for submission in submissions), "output": output, "tests": tests}
+
+
+AUTOGRADER_FORMATS: Mapping[
+    str, tuple[Path, Callable[[Sequence[Submission], Mapping[str, str]], dict[str, Any]]]
+] = {
+    "classroom50": (Path("result.json"), _classroom50_report),
+    "gradescope": (Path("/autograder/results/results.json"), _gradescope_report),
+}
+
+
+def autograder_results_path(platform: str) -> Path:
+    path = AUTOGRADER_FORMATS[platform][0]
+    return path if path.parent.is_dir() else Path(path.name)  # not running on the platform
+
+
+def write_autograder_results(platform: str, submissions: Sequence[Submission]) -> Path:
+    """Write the platform's results file and return its path. Raise OSError."""
+    path, build_report = autograder_results_path(platform), AUTOGRADER_FORMATS[platform][1]
+    submissions = submissions or [Submission("notebook", trouble="There is no notebook of a lesson.")]
+    path.write_text(
+        json.dumps(build_report(_select_submissions(submissions), os.environ), indent=1) + "\n",
+        encoding="utf-8",
+    )
+    return path
+
+
+def _select_submissions(submissions: Sequence[Submission]) -> list[Submission]:
+    """Return the best submission of each lesson, and those that couldn't be graded."""
+    best = {
+        submission.lesson: submission
+        for submission in sorted(submissions, key=lambda submission: submission.points)
+        if submission.results
+    }
+    return [
+        submission
+        for submission in submissions
+        if submission.trouble or submission is best.get(submission.lesson)
+    ]
+
+
+def _format_result(result: Result) -> str:
+    extra = "This exercise is an extra." if result.exercise in extra_exercise_ids(result.lesson) else ""
+    expected = "" if result.passed else result.expected
+    return "\n".join(filter(None, [result.seen, expected, result.explanation, extra]))
+
+
+def _submission_notes(submission: Submission) -> list[str]:
+    """Return the messages for the learner that concern the whole notebook."""
+    notes = [f"Not graded. {submission.trouble}"] if submission.trouble else []
+    return notes + (
+        [f"Is this the right file? {submission.mismatch_warning}"] if submission.mismatch_warning else []
+    )

@@ -1,0 +1,173 @@
+"""Reads and writes CSV files in the dialects that platforms, spreadsheets and people produce.
+
+It handles:
+
+- UTF-8, UTF-16 and Windows-1252;
+- commas, semicolons, tabs or bars as separators, and Excel's `sep=;` line;
+- titles, dates and empty lines above the header;
+- whole lines in quotes, from a spreadsheet that held each line in one cell.
+"""
+
+from __future__ import annotations
+
+import codecs
+import csv
+import json
+import re
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from io import StringIO
+from itertools import islice, product
+from pathlib import Path
+
+from aurora_lab.course.notebooks import decode_text
+
+MAX_TABLE_BYTES = 10_000_000
+HEADER_SEARCH_ROWS = 50
+SEPARATORS = ",;\t|"
+SEPARATOR_LINE_PATTERN = re.compile(r'"?sep=([^"\r\n])"?[,;\t| ]*(?:\r\n?|\n)', re.IGNORECASE)
+"""A first line that tells Excel which character separates the cells."""
+WORKBOOK_SIGNATURES = (b"PK", b"\xd0\xcf\x11\xe0")
+BOM = "\ufeff"
+CP1252_ERROR_HANDLER = "aurora-lab-windows"
+"""The name under which `_fall_back_to_cp1252` is registered with `codecs`."""
+
+Row = tuple[int, list[str]]
+"""A row's line number in the file, and its cells."""
+
+
+class TableError(Exception):
+    """A file can't be read as a table. The message says why."""
+
+
+@dataclass(frozen=True, slots=True)
+class CsvDialect:
+    """The format of a CSV file. The default has a BOM, which Excel needs for umlauts and every platform accepts."""
+
+    separator: str = ","
+    encoding: str = "utf-8"
+    has_bom: bool = True
+    has_separator_line: bool = False
+    """Whether the file begins with Excel's `sep=;` line."""
+
+    def encode(self, lines: Iterable[Sequence[str]]) -> bytes:
+        """Return the rows as CSV. Fall back to UTF-8 if the dialect's encoding lacks one of their characters."""
+        text = StringIO(newline="")
+        text.write(f"sep={self.separator}\r\n" if self.has_separator_line else "")
+        csv.writer(text, delimiter=self.separator).writerows(lines)
+        try:
+            errors = CP1252_ERROR_HANDLER if self.encoding == "cp1252" else "strict"
+            return f"{BOM if self.has_bom else ''}{text.getvalue()}".encode(self.encoding, errors)
+        except UnicodeEncodeError:
+            return text.getvalue().encode("utf-8-sig")
+
+
+DEFAULT_DIALECT = CsvDialect()
+
+
+@dataclass(frozen=True, slots=True)
+class CsvTable:
+    header: list[str]
+    rows: list[Row]
+    """The non-empty rows below the header."""
+    dialect: CsvDialect = DEFAULT_DIALECT
+
+
+def read_csv_table(path: Path, count_known_columns: Callable[[Sequence[list[str]]], int]) -> CsvTable | None:
+    """Read a CSV file, detecting its dialect and header. Return None if it has no header. Raise TableError.
+
+    `count_known_columns` gets the rows from a candidate header on, and returns how many header cells it recognizes.
+    """
+    (text, dialect), separators, line_offset = _read_and_decode(path), SEPARATORS, 0
+    if separator_line := SEPARATOR_LINE_PATTERN.match(text):
+        separators, text, line_offset = separator_line[1], text[separator_line.end() :], 1
+    best_score, best_reading = (0, 0, 0), None
+    try:
+        for candidate, separator in product(_candidate_texts(text, separators), separators):
+            sample = [
+                cells
+                for _, cells in islice(_parse_rows(candidate, separator, line_offset), HEADER_SEARCH_ROWS)
+            ]
+            for header_index, cells in enumerate(sample):
+                # A wrong separator splits names, which makes rows wider than the header.
+                wider = sum(len(row) > len(cells) for row in sample[header_index:])
+                score = (count_known_columns(sample[header_index:]), sum(map(bool, cells)), -wider)
+                if score[0] and score > best_score:
+                    best_score, best_reading = score, (candidate, separator, header_index)
+        if best_reading is None:
+            return None
+        candidate, separator, header_index = best_reading
+        rows = list(_parse_rows(candidate, separator, line_offset))
+    except csv.Error as error:
+        raise TableError(f"{path} is not a CSV file: {error}.") from error
+    dialect = replace(dialect, separator=separator, has_separator_line=bool(separator_line))
+    return CsvTable([name.strip() for name in rows[header_index][1]], rows[header_index + 1 :], dialect)
+
+
+def _candidate_texts(text: str, separators: str) -> list[str]:
+    """Return the text and, if each line is one quoted cell, also the unquoted text. The likelier one is first."""
+    if '"' not in text:
+        return [text]
+    for separator in separators:
+        try:
+            rows = list(csv.reader(StringIO(text, newline=""), delimiter=separator, strict=True))
+        except csv.Error:
+            continue
+        if not any(any(row[1:]) for row in rows):
+            inner = "\n".join("".join(row[:1]) for row in rows)
+            # With semicolons as separators, Excel quotes only the lines that contain one, and not the header.
+            return [inner, text] if '""' in text else [text, inner]
+    return [text]
+
+
+def _parse_rows(text: str, separator: str, line_offset: int) -> Iterator[Row]:
+    has_space_before_quote = f'{separator} "' in text  # common in hand-typed files
+    reader = csv.reader(
+        StringIO(text, newline=""), delimiter=separator, skipinitialspace=has_space_before_quote
+    )
+    return ((reader.line_num + line_offset, row) for row in reader if any(map(str.strip, row)))
+
+
+def _read_and_decode(path: Path) -> tuple[str, CsvDialect]:
+    try:
+        content = path.read_bytes()
+    except OSError as error:
+        raise TableError(f"{path} cannot be read ({error.strerror}).") from error
+    if len(content) > MAX_TABLE_BYTES:
+        raise TableError(f"{path} is larger than {MAX_TABLE_BYTES // 1_000_000} MB.")
+    if content.startswith(WORKBOOK_SIGNATURES):
+        raise TableError(f"{path} is a workbook. Save it as CSV.")
+    try:
+        text, dialect = decode_text(content), _detect_unicode_dialect(content)
+    except UnicodeDecodeError:
+        text = content.decode("utf-8", CP1252_ERROR_HANDLER)
+        is_mixed = not content.decode("utf-8", "ignore").isascii()
+        dialect = DEFAULT_DIALECT if is_mixed else CsvDialect(encoding="cp1252", has_bom=False)
+    return text.removeprefix(BOM).replace("\0", ""), dialect
+
+
+def _detect_unicode_dialect(content: bytes) -> CsvDialect:
+    """Return the dialect for the encoding of a UTF-8, UTF-16 or UTF-32 file."""
+    encoding = json.detect_encoding(content)
+    if encoding in ("utf-16", "utf-32"):
+        return CsvDialect(encoding=f"{encoding}-{'le' if content.startswith(codecs.BOM_UTF16_LE) else 'be'}")
+    if encoding == "utf-8-sig":
+        return DEFAULT_DIALECT
+    return CsvDialect(
+        encoding="ascii" if encoding == "utf-8" and content.isascii() else encoding, has_bom=False
+    )
+
+
+def _fall_back_to_cp1252(error: UnicodeError) -> tuple[str | bytes, int]:
+    """Decode bytes that aren't UTF-8 as Windows-1252, whether they are the whole file or a pasted line.
+
+    The five bytes that Windows-1252 lacks survive a round trip, because the file may be in another code page.
+    """
+    if isinstance(error, UnicodeEncodeError):
+        return error.object[error.start : error.end].encode("latin-1"), error.end
+    assert isinstance(error, UnicodeDecodeError)
+    byte = error.object[error.start : error.start + 1]
+    return byte.decode("cp1252", "ignore") or byte.decode("latin-1"), error.start + 1
+
+
+codecs.register_error(CP1252_ERROR_HANDLER, _fall_back_to_cp1252)

@@ -1,0 +1,261 @@
+"""Finds the submissions in folders and in a learning platform's zip, whatever the files are called.
+
+    file                                      treatment
+    *.ipynb, also *.IPYNB and *.ipynb.txt     a notebook
+    any other that holds a notebook           a notebook, since browsers and mail programs change suffixes
+    *.py with cells and checks                a lesson as text, as `aurora-lab watch --text` writes it
+    *.zip                                     opened, as is one level of nested zips
+    README.md, data.csv, a picture …          ignored, since such files often accompany a notebook
+
+A lesson as text and a zip are also recognized without a suffix, or with .bin or .txt. Symlinks and all other files
+are
+skipped and reported with the reason.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import zlib
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from datetime import datetime
+from functools import partial
+from io import BytesIO
+from pathlib import Path, PurePosixPath
+from typing import IO
+from zipfile import BadZipFile, ZipFile, ZipInfo
+
+from aurora_lab.course.notebooks import MAX_NOTEBOOK_BYTES
+
+MAX_FILES = 20_000
+"""Per run, including the files in zips."""
+MAX_UNZIPPED_BYTES = 4_000_000_000
+NOTEBOOK_NAME_PATTERN = re.compile(r"\.ipynb(?:\.txt|\.json| ?\(\d+\))?$", re.IGNORECASE)
+IGNORED_SUFFIXES = frozenset(
+    {
+        *("md", "txt", "csv", "tsv", "json", "xml", "py", "sql", "sh", "css", "js", "log"),
+        *("yml", "yaml", "toml", "cfg", "ini", "png", "jpg", "jpeg", "gif", "svg"),
+    }
+)
+"""Suffixes of files that often accompany a notebook."""
+GENERIC_SUFFIXES = frozenset({"", "bin", "dat", "txt", "download"})
+"""Suffixes that say nothing about a file's contents."""
+HEAD_BYTES = 4096
+IPYNB, TEXT, ZIP = "ipynb", "py", "zip"
+JUNK_NAMES = frozenset({"__macosx", "thumbs.db", "desktop.ini", "node_modules", "__pycache__"})
+WORKSPACE_FOLDER, REGION_FOLDER = "aurora-lab", "region"
+"""The folders in a learner's home directory on a workshop's hub."""
+ZIP_UTF8_FLAG = 0x800
+"""Set on a zip member whose name is in UTF-8."""
+
+
+@dataclass(frozen=True, slots=True)
+class SubmittedFile:
+    name: str
+    """The path for display. For a zip member, it starts with the zip's path."""
+    path: Path
+    """Where the content is on disk."""
+    relative_path: str = ""
+    """The path relative to `root`."""
+    root: Path = Path()
+    """The absolute path of the argument in which it was found: a folder, a zip or the file itself."""
+
+
+@dataclass(slots=True)
+class CollectedFiles:
+    files: list[SubmittedFile] = field(default_factory=list)
+    skipped: dict[str, str] = field(default_factory=dict)
+    """The reason for each skipped file, by name. Any of them may be someone's work."""
+
+
+class TooManyFilesError(Exception):
+    """There are more files than a class could plausibly submit. The message says what to do."""
+
+
+def collect_submissions(paths: Iterable[Path], scratch: Path, reports: Path | None = None) -> CollectedFiles:
+    """Find the submissions in the given files and folders. Raise TooManyFilesError.
+
+    Zips are unpacked to `scratch`. The folder `reports` is ignored.
+    """
+    return _Collector(scratch, reports).collect(paths)
+
+
+class _Collector:
+    def __init__(self, scratch: Path, reports: Path | None) -> None:
+        self._scratch = scratch
+        self._reports = reports.absolute() if reports else None
+        self._collected = CollectedFiles()
+        self._file_count = self._unzipped_bytes = 0
+
+    def collect(self, paths: Iterable[Path]) -> CollectedFiles:
+        for path in paths:
+            files, self._collected.files = self._collected.files, []
+            if path.is_dir():
+                for file in self._walk(path):
+                    self._collect_file(str(file), file, str(file.relative_to(path)))
+            elif (kind := _detect_file_kind(path)) == ZIP:
+                self._collect_zip(str(path), path, nested=False)
+            else:
+                # A file that was named explicitly is a submission, whatever it looks like.
+                self._add(SubmittedFile(str(path), path, path.name), kind)
+            root = path.absolute()
+            self._collected.files = files + [replace(file, root=root) for file in self._collected.files]
+        return self._collected
+
+    def _walk(self, top: Path) -> Iterator[Path]:
+        for folder, subfolders, names in os.walk(top):
+            current = Path(folder)
+            for name in sorted(subfolders):
+                if (current / name).is_symlink() and not _is_junk(name):
+                    self._skip(str(current / name), "it is a link, which may lead anywhere")
+            if WORKSPACE_FOLDER in subfolders and REGION_FOLDER in subfolders:
+                subfolders[:] = [
+                    WORKSPACE_FOLDER
+                ]  # in a workshop home, only the workspace is the learner's work
+            subfolders[:] = sorted(
+                name
+                for name in subfolders
+                if not _is_junk(name) and (current / name).absolute() != self._reports
+            )
+            yield from (current / name for name in sorted(names) if not _is_junk(name))
+
+    def _count_file(self) -> None:
+        self._file_count += 1
+        if self._file_count > MAX_FILES:
+            raise TooManyFilesError(
+                f"There are more than {MAX_FILES:,} files. Name the folder that holds only what was handed in."
+            )
+
+    def _skip(self, name: str, reason: str) -> None:
+        self._collected.skipped[name] = reason
+
+    def _collect_file(self, name: str, path: Path, relative_path: str) -> None:
+        """Collect a file, or record why it is skipped."""
+        self._count_file()
+        suffix = path.suffix.lower().removeprefix(".")
+        if path.is_symlink():
+            if suffix not in IGNORED_SUFFIXES:
+                self._skip(name, "it is a link, which may lead anywhere")
+        elif not path.is_file():
+            self._skip(name, "it is no file")
+        elif (kind := _detect_file_kind(path)) == ZIP:
+            self._collect_zip(name, path, nested=False, relative_path=relative_path)
+        elif kind:
+            self._add(SubmittedFile(name, path, relative_path), kind)
+        elif suffix not in IGNORED_SUFFIXES:
+            self._skip(name, _skip_reason(suffix))
+
+    def _add(self, file: SubmittedFile, kind: str) -> None:
+        if kind == TEXT and file.path.suffix.lower() != ".py":  # the reader chooses the format by the suffix
+            self._count_file()
+            file = replace(
+                file, path=Path(shutil.copy2(file.path, self._scratch / f"text-{self._file_count}.py"))
+            )
+        self._collected.files.append(file)
+
+    def _collect_zip(
+        self, name: str, source: Path | IO[bytes], *, nested: bool, relative_path: str = ""
+    ) -> None:
+        try:
+            with ZipFile(source) as archive:
+                for member in archive.infolist():
+                    member_name = _decode_member_name(member)
+                    if member.is_dir() or any(map(_is_junk, PurePosixPath(member_name).parts)):
+                        continue
+                    self._count_file()
+                    file = SubmittedFile(
+                        f"{name}/{member_name}",
+                        Path(member_name),
+                        f"{relative_path}/{member_name}".lstrip("/"),
+                    )
+                    self._collect_zip_member(archive, member, file, nested=nested)
+        except (BadZipFile, OSError, EOFError, NotImplementedError, RuntimeError, ValueError) as error:
+            self._skip(name, f"the zip cannot be read ({error})")
+
+    def _collect_zip_member(
+        self, archive: ZipFile, member: ZipInfo, file: SubmittedFile, *, nested: bool
+    ) -> None:
+        name, suffix = file.name, file.path.suffix.lower().removeprefix(".")
+        if member.flag_bits & 1:
+            if (
+                NOTEBOOK_NAME_PATTERN.search(name)
+                or suffix in ("json", "py")
+                or suffix not in IGNORED_SUFFIXES
+            ):
+                self._skip(name, "it has a password")
+            return
+        if not (kind := _detect_kind(file.path, partial(archive.open, member))):
+            if suffix not in IGNORED_SUFFIXES:
+                self._skip(name, _skip_reason(suffix))
+            return
+        limit = MAX_NOTEBOOK_BYTES if kind != ZIP else MAX_UNZIPPED_BYTES - self._unzipped_bytes
+        with archive.open(member) as opened:
+            content = opened.read(min(limit, member.file_size) + 1)
+        self._unzipped_bytes += len(content)
+        if len(content) > limit or self._unzipped_bytes > MAX_UNZIPPED_BYTES:
+            self._skip(name, "it is too large")
+        elif kind == ZIP:
+            if nested:
+                self._skip(name, "it is a zip in a zip in a zip")
+            else:
+                self._collect_zip(name, BytesIO(content), nested=True, relative_path=file.relative_path)
+        else:
+            path = self._scratch / f"unpacked-{self._file_count}.{kind}"
+            path.write_bytes(content)
+            with suppress(ValueError, OverflowError):  # some zips have no time, or an impossible one
+                mtime = datetime(*member.date_time).timestamp()  # noqa: DTZ001 - a zip has local time
+                os.utime(path, (mtime, mtime))
+            self._collected.files.append(replace(file, path=path))
+
+
+def _is_junk(name: str) -> bool:
+    """Return whether a file or folder is hidden, or was created by the system or by Jupyter."""
+    return name.startswith((".", "~$")) or name.lower() in JUNK_NAMES
+
+
+def _detect_file_kind(path: Path) -> str:
+    return _detect_kind(path, lambda: path.open("rb"))
+
+
+def _detect_kind(name: Path, open_file: Callable[[], IO[bytes]]) -> str:
+    """Return IPYNB, TEXT or ZIP, based on the file's name or else its content, or "" for any other file."""
+    suffix = name.suffix.lower().removeprefix(".")
+    if suffix == ZIP or NOTEBOOK_NAME_PATTERN.search(name.name):
+        return ZIP if suffix == ZIP else IPYNB
+    try:
+        with open_file() as file:
+            head = file.read(HEAD_BYTES)
+            if head.startswith(b"PK\x03\x04"):
+                return ZIP if suffix in GENERIC_SUFFIXES else ""  # a .docx is also a zip
+            is_json = head.lstrip(b"\xef\xbb\xbf\xff\xfe\0 \t\r\n").startswith(b"{")
+            if not is_json and suffix not in (TEXT, *GENERIC_SUFFIXES):
+                return ""
+            content = (head + file.read(MAX_NOTEBOOK_BYTES)).replace(b"\0", b"")  # it may be UTF-16
+    except (OSError, BadZipFile, EOFError, NotImplementedError, zlib.error):
+        return ""
+    if is_json:
+        # Accept a truncated notebook, which lacks its last keys, so that the learner is told about it.
+        return (
+            IPYNB if b'"cells"' in content and (b'"nbformat"' in content or b'"cell_type"' in content) else ""
+        )
+    return TEXT if b"# %%" in content and b"lab.check(" in content else ""
+
+
+def _skip_reason(suffix: str) -> str:
+    if suffix in ("html", "htm", "pdf"):
+        return "it cannot run; ask for the .ipynb file"
+    if suffix in ("rar", "7z", "gz", "tgz", "tar", "xz", "bz2"):
+        return "only zips are opened; unpack it"
+    return "it is no notebook"
+
+
+def _decode_member_name(member: ZipInfo) -> str:
+    """Return a member's name. Some systems write UTF-8 without the flag, which zipfile then decodes as CP437."""
+    name = member.filename
+    if not member.flag_bits & ZIP_UTF8_FLAG:
+        with suppress(UnicodeError):
+            name = name.encode("cp437").decode("utf-8")
+    return name.replace("\\", "/")

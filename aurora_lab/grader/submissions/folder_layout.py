@@ -1,0 +1,68 @@
+"""Distinguishes a learner's folder from one that holds several learners, when the folders differ in depth.
+
+ann/00.ipynb                            ann
+ann/old/00.ipynb                        ann, a second attempt
+late/kim/00.ipynb, late/lee/00.ipynb    kim and lee
+late/max.ipynb                          no learner's folder, so the file name decides, as in a flat folder
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Callable, Mapping, Sequence
+
+Folders = tuple[str, ...]
+_NUMBER = r"(?:[ _.-]*\d+|[ _.-]+\w)?"
+CATEGORY_FOLDER_PATTERN = re.compile(
+    r"(?:(?:late|on[ _-]?time|early|extensions?|extended|re-?(?:submissions?|submitted|grades?|takes?)|make[ _-]?ups?"
+    r"|(?:un)?graded|to[ _-]?do|done|new|old|others?|misc|e-?mail(?:ed)?|by[ _-]e?-?mail|students?|learners?"
+    r"|submissions|submitted|hand(?:ed)?[ _-]?ins?|downloads?|(?:mon|tues|wednes|thurs|fri|satur|sun)day"
+    r"|morning|afternoon|evening|section|cohort|batch|class|weeks?|lessons?|homeworks?|hw|assignments?|sheet|labs?"
+    r"|(?:zu[ _-]?)?sp(?:ä|ae)t|versp(?:ä|ae)tet|nachgereicht|nachz(?:ü|ue)gler|p(?:ü|ue)nktlich|abgaben|woche|blatt"
+    rf"|montag|dienstag|mittwoch|donnerstag|freitag|(?:en[ _-])?retards?|tarde|atrasad[oa]s){_NUMBER}[ _-]*){{1,3}}"
+    r"|\d{4}-\d\d-\d\d|\d\d_[a-z_]+",
+    re.IGNORECASE,
+)
+"""Matches a folder that groups submissions by time, status, section or lesson."""
+WORK_FOLDER_PATTERN = re.compile(
+    r"(?:(?:v|version|try|attempt|versuch|rev|draft|first|second|third|last|latest|final|fixed|corrected|copy|backup"
+    r"|bak|archive|original|alt|neu|work|src|code|notebooks?|solutions?|answers?|exercises?|project|files?|part|day"
+    rf"|aurora|lab|main|master){_NUMBER}[ _-]*){{1,3}}|[\d\W]{{1,3}}",
+    re.IGNORECASE,
+)
+"""Matches a folder in which one learner organizes their own work."""
+
+
+def assign_learner_folders(
+    paths: Mapping[int, Folders], could_be_one_learner: Callable[[Sequence[int]], bool]
+) -> dict[int, str]:
+    """Return the learner's folder for each file, or "" if it has none.
+
+    `paths` has each file's folders, starting at the depth of most learners' folders. `could_be_one_learner` returns
+    whether some files could be a single learner's only attempt, such as one file per lesson.
+    """
+    by_top: defaultdict[str, dict[int, Folders]] = defaultdict(dict)
+    parents: defaultdict[str, set[str]] = defaultdict(set)
+    for number, path in paths.items():
+        by_top["".join(path[:1])][number] = path[1:]
+        if len(path) > 1:
+            parents[path[1]].add(path[0])
+    folders: dict[int, str] = {}
+    for top, subpaths in by_top.items():
+        subfolders = {path[0] for path in subpaths.values() if path}
+        # A name that appears in several learners' folders is not a person's name.
+        people = {name for name in subfolders if len(parents[name]) == 1 and not _is_generic(name)}
+        is_shared = len(people) > 1 and all(subpaths.values()) and not could_be_one_learner(list(subpaths))
+        if CATEGORY_FOLDER_PATTERN.fullmatch(top) or is_shared:
+            nested = assign_learner_folders(subpaths, could_be_one_learner)
+            folders |= {
+                number: "" if WORK_FOLDER_PATTERN.fullmatch(name) else name for number, name in nested.items()
+            }
+        else:
+            folders |= dict.fromkeys(subpaths, top)
+    return folders
+
+
+def _is_generic(name: str) -> bool:
+    return bool(CATEGORY_FOLDER_PATTERN.fullmatch(name) or WORK_FOLDER_PATTERN.fullmatch(name))

@@ -1,0 +1,176 @@
+"""Stores a class's grades between runs, so that unchanged submissions aren't graded again."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+import threading
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import replace
+from datetime import datetime
+from functools import cache
+from pathlib import Path
+from time import monotonic
+
+from aurora_lab.course.places import SHARED_CHECKS_FILE, CourseError, find_places
+from aurora_lab.grader.report import Attempt, Submission, submission_from_dict, write_reports
+from aurora_lab.grader.submissions.roster import Submitter
+
+GRADES_FILE = "grades.json"
+
+
+class GradeStoreError(Exception):
+    """The stored grades can't be read. The message says what to do."""
+
+
+def grading_digest(content: bytes, lesson: str) -> str:
+    """Return a hash of a submission's content and the lesson's checks."""
+    return hashlib.sha256(_checks_digest(lesson) + content).hexdigest()[:32]
+
+
+def content_hash(content: bytes) -> str:
+    return hashlib.sha256(content).hexdigest()[:32]
+
+
+@cache
+def _checks_digest(lesson: str) -> bytes:
+    try:
+        places = find_places()
+        files = [
+            places.notebook_path(lesson),
+            places.checks / SHARED_CHECKS_FILE,
+            *places.check_files(lesson),
+        ]
+        return hashlib.sha256(b"".join(file.read_bytes() for file in sorted(files))).digest()
+    except (CourseError, OSError):
+        return b""
+
+
+class GradeStore:
+    """The newest grades of each notebook, by path. Thread-safe.
+
+    Writes are throttled, so that they don't slow down a large class. Call `save` to write the rest.
+    """
+
+    def __init__(self, folder: Path | None, *, regrade: bool = False) -> None:
+        """Load the grades from `folder`, or keep them only in memory if it is None. Raise GradeStoreError.
+
+        With `regrade`, no stored grades are reused.
+        """
+        self._folder = folder
+        self._regrade = regrade
+        self._lock = threading.Lock()
+        self._next_write = 0.0
+        self._is_saved = folder is not None and (folder / GRADES_FILE).exists()
+        self._by_path: dict[str, Submission] = {}
+        self._paths_by_learner: defaultdict[tuple[str, str], set[str]] = defaultdict(set)
+        """Keyed by the learner's name and id."""
+        if folder is None or not (folder / GRADES_FILE).exists():
+            return
+        try:
+            stored = json.loads((folder / GRADES_FILE).read_text(encoding="utf-8"))
+            for submission in map(submission_from_dict, stored):
+                self._put(submission.place or self._relative_path(submission.name), submission)
+        except (OSError, ValueError, KeyError, TypeError) as error:
+            raise GradeStoreError(
+                f"The grades of before in {folder / GRADES_FILE} cannot be read ({type(error).__name__}: {error}). "
+                "Choose another folder, or remove that file to begin anew."
+            ) from error
+
+    def all_submissions(self) -> list[Submission]:
+        with self._lock:
+            return list(self._by_path.values())
+
+    def find_previous(self, name: str) -> Submission | None:
+        """Return the stored submission for a notebook's path, whatever the current folder is."""
+        with self._lock:
+            return self._by_path.get(self._relative_path(name))
+
+    def find_unchanged(self, name: str, content: bytes, person: Submitter | None = None) -> Submission | None:
+        """Return a notebook's stored grades if neither it nor the lesson's checks have changed.
+
+        The learner's file may have been graded at another path, such as in an earlier download. Grades that a busy
+        machine may
+        have lowered aren't reused.
+        """
+        if self._regrade:
+            return None
+        with self._lock:
+            own_path = self._relative_path(name)
+            other_paths = (
+                self._paths_by_learner.get((person.name, person.id), ()) if person and person.name else ()
+            )
+            candidates = [
+                self._by_path[path] for path in (own_path, *sorted(other_paths)) if path in self._by_path
+            ]
+        for stored in candidates:
+            in_doubt = any(result.in_doubt for result in stored.results)
+            if stored.results and not in_doubt and stored.digest == grading_digest(content, stored.lesson):
+                return replace(stored, name=name, newer="")
+        return None
+
+    def add(self, submission: Submission) -> Submission:
+        """Store a notebook's newest grades, and return the stored submission. Raise OSError.
+
+        Earlier files at the same path are kept as attempts. An ungraded file never replaces grades.
+        """
+        with self._lock:
+            path = self._relative_path(submission.name)
+            previous = self._by_path.get(path)
+            now = datetime.now().astimezone().isoformat(timespec="seconds")
+            stored = replace(submission, place=path, graded=submission.graded or now)
+            if previous is not None and previous.results and submission.trouble:
+                is_newer = submission.content != previous.content
+                stored = replace(previous, newer=submission.trouble) if is_newer else previous
+            elif previous is not None:
+                earlier = [*previous.earlier, *([previous.as_attempt()] if previous.results else [])]
+                stored = replace(
+                    stored, name=previous.name, earlier=_attempts_with_other_files(earlier, stored)
+                )
+            else:
+                stored = replace(stored, earlier=())
+            self._put(path, stored)
+            self._is_saved = False
+            if monotonic() >= self._next_write:
+                self._write()
+            return stored
+
+    def save(self) -> None:
+        """Write any unsaved grades. Raise OSError."""
+        with self._lock:
+            if not self._is_saved:
+                self._write()
+
+    def _put(self, path: str, submission: Submission) -> None:
+        self._by_path[path] = submission
+        self._paths_by_learner[submission.student, submission.student_id].add(path)
+
+    def _relative_path(self, name: str) -> str:
+        """Return a notebook's path relative to the reports folder, which doesn't depend on the current folder."""
+        if self._folder is None:
+            return name
+        try:
+            return Path(os.path.relpath(name, self._folder)).as_posix()
+        except ValueError:  # on another drive
+            return Path(name).absolute().as_posix()
+
+    def _write(self) -> None:
+        if self._folder is not None:
+            started_at = monotonic()
+            write_reports(self._folder, list(self._by_path.values()))
+            self._is_saved = True
+            self._next_write = monotonic() + 20 * (monotonic() - started_at)
+
+
+def _attempts_with_other_files(earlier: Sequence[Attempt], submission: Submission) -> list[Attempt]:
+    """Drop the attempts with the submission's own file. Regrading with other checks isn't a new attempt."""
+    return [attempt for attempt in earlier if not is_same_file(attempt, submission.as_attempt())]
+
+
+def is_same_file(first: Attempt, second: Attempt) -> bool:
+    """Return whether two attempts of a learner are the same file. Earlier releases stored only its time."""
+    if first.content and second.content:
+        return first.content == second.content
+    return first.handed_in == second.handed_in

@@ -1,0 +1,260 @@
+"""Reads the class roster that a learning platform exports, and finds people in it by name or id."""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from aurora_lab.course.own_words import derive_learner_key
+from aurora_lab.grader.submissions.column_roles import ColumnRole, detect_column_roles, normalize_text
+from aurora_lab.grader.submissions.csv_tables import DEFAULT_DIALECT, CsvDialect, TableError, read_csv_table
+
+KEY_ID_COLUMNS = frozenset(
+    {
+        *("id", "userid", "studentid", "idnumber", "sid", "sisuserid", "sisloginid", "identifier"),
+        *("login", "username", "githubusername", "email", "emailaddress", "mail"),
+    }
+)
+KEY_FULL_NAME_COLUMNS = frozenset({"student", "name", "fullname", "studentname", "learner"})
+KEY_FIRST_NAME_COLUMNS, KEY_LAST_NAME_COLUMNS = (
+    frozenset({"firstname", "givenname"}),
+    frozenset({"lastname", "surname", "familyname"}),
+)
+
+TRANSLITERATIONS = str.maketrans(
+    {"ä": "ae", "ö": "oe", "ü": "ue", "ß": "ss", "ø": "oe", "å": "aa", "æ": "ae"}
+)
+PARTICIPANT_PATTERN = re.compile(r"[^\W\d]{4,}(?:/[^\W\d]+)? ?(\d+)")
+"""Matches an anonymous entry in Moodle's list for blind marking, such as `Participant 4711` or `Teilnehmer/in4711`."""
+
+
+def variant_identity(header: Sequence[str], row: Sequence[str]) -> str:
+    """Return the text from which a learner's variant is derived: the first id, else the name, else the first cell.
+
+    This result, including the KEY_ column sets, must never change: classes have courses that were handed out with it.
+    """
+    columns = [_normalize_identity(name) for name in header]
+
+    def first_value(names: frozenset[str]) -> str:
+        return next(
+            (cell for name, cell in zip(columns, row, strict=False) if cell.strip() and name in names), ""
+        )
+
+    name = (
+        first_value(KEY_FULL_NAME_COLUMNS)
+        or f"{first_value(KEY_FIRST_NAME_COLUMNS)} {first_value(KEY_LAST_NAME_COLUMNS)}"
+    )
+    return (
+        _normalize_identity(first_value(KEY_ID_COLUMNS))
+        or _normalize_identity(name)
+        or _normalize_identity(row[0])
+    )
+
+
+def _normalize_identity(text: str) -> str:
+    """Normalize text for `variant_identity`. Unlike `normalize_text`, this must never change."""
+    decomposed = unicodedata.normalize("NFKD", text.casefold())
+    return "".join(letter for letter in decomposed if letter.isalnum())
+
+
+class RosterError(TableError):
+    """A roster can't be used. The message says why."""
+
+
+@dataclass(frozen=True, slots=True)
+class Submitter:
+    """The person who submitted a file, as derived from its path."""
+
+    name: str
+    id: str = ""
+    """The id on the learning platform."""
+    feedback_path: str = ""
+    """Where the platform expects feedback on this file, such as `moodle/…`: its name, then a path in a zip."""
+
+
+class Roster:
+    """A class list, as a learning platform exports it."""
+
+    def __init__(
+        self,
+        header: Sequence[str],
+        rows: Sequence[Sequence[str]],
+        roles: Sequence[ColumnRole | None] | None = None,
+        dialect: CsvDialect = DEFAULT_DIALECT,
+    ) -> None:
+        """`rows` may repeat a person for each group, and may include rows such as Canvas's "Points Possible"."""
+        self.header, self.rows, self.dialect = header, rows, dialect
+        self.roles = detect_column_roles(header) if roles is None else list(roles)
+        self._by_id: dict[str, set[int]] = {}
+        self._by_name: dict[str, set[int]] = {}
+        self._rows_by_first_row: dict[int, list[int]] = {}
+        for number in range(len(rows)):
+            names = name_variants(self.display_name(number))
+            same_name_rows = sorted({row for name in names for row in self._by_name.get(name, ())})
+            first = next((row for row in same_name_rows if self._have_same_ids(row, number)), number)
+            self._rows_by_first_row.setdefault(first, []).append(number)
+            _add_to_index(self._by_id, self._row_id_variants(number), first)
+            _add_to_index(self._by_name, names, first)
+
+    def matching_rows(self, person: Submitter) -> set[int]:
+        """Return the first row of everyone who matches `person`. There is exactly one unless the match is ambiguous
+        or fails.
+        """
+        by_id = {row for key in _id_variants(person.id) for row in self._by_id.get(key, ())}
+        by_name = {row for key in name_variants(person.name) for row in self._by_name.get(key, ())}
+        # An id may come from a different numbering, so a unique name takes priority.
+        if by_id and len(by_name) != 1:
+            return by_id & by_name or by_id
+        return by_name or {row for key in _id_variants(person.name) for row in self._by_id.get(key, ())}
+
+    def find_row(self, person: Submitter) -> int | None:
+        """Return the person's row, or None if no row or several rows match."""
+        rows = self.matching_rows(person)
+        return next(iter(rows)) if len(rows) == 1 else None
+
+    def rows_of_same_person(self, number: int) -> list[int]:
+        """Return all rows of the person whose first row is `number`. Platforms export one per section or group."""
+        return self._rows_by_first_row[number]
+
+    @property
+    def is_moodle_worksheet(self) -> bool:
+        """Whether this is Moodle's grading worksheet for one assignment, in which everyone has a participant number."""
+        cells = [self._cells_with_role(number, ColumnRole.ID)[:1] for number in range(len(self.rows))]
+        return sum(bool(cell and PARTICIPANT_PATTERN.fullmatch(cell[0])) for cell in cells) > len(cells) / 2
+
+    def person_rows(self) -> list[int]:
+        """Return the first row of each person. If some rows have an id, those without one aren't people."""
+        rows_with_id = [
+            number for number in self._rows_by_first_row if self._cells_with_role(number, ColumnRole.ID)
+        ]
+        return rows_with_id or list(self._rows_by_first_row)
+
+    def display_name(self, number: int) -> str:
+        first, last, full = (
+            " ".join(self._cells_with_role(number, role)[:1])
+            for role in (ColumnRole.FIRST, ColumnRole.LAST, ColumnRole.WHOLE)
+        )
+        if not (full or first or last):
+            return next(iter(self._cells_with_role(number, ColumnRole.ID)), self.rows[number][0])
+        return f"{first} {last}".strip() if first and last else full or first or last
+
+    def stable_id(self, number: int) -> str:
+        """Return an id that distinguishes the person in a row from all others, also in later exports."""
+        return _normalize_id(
+            next(iter(self._cells_with_role(number, ColumnRole.ID)), self.display_name(number))
+        )
+
+    def variant_key(self, number: int, seed: str) -> str:
+        """Return the key that selects the personalized course of the person in a row."""
+        return derive_learner_key(seed, variant_identity(self.header, self.rows[number]))
+
+    def _cells_with_role(self, number: int, role: ColumnRole) -> list[str]:
+        cells = zip(self.roles, self.rows[number], strict=False)
+        return [cell.strip() for column_role, cell in cells if column_role is role and cell.strip()]
+
+    def _have_same_ids(self, first: int, second: int) -> bool:
+        """Return whether two rows share an id and agree in all ids that both have. `ann.smith` isn't `annsmith`."""
+        columns = zip(self.roles, self.rows[first], self.rows[second], strict=False)
+        comparisons = [
+            first_cell.strip().casefold() == second_cell.strip().casefold()
+            for role, first_cell, second_cell in columns
+            if role is ColumnRole.ID and _normalize_id(first_cell) and _normalize_id(second_cell)
+        ]
+        return bool(comparisons) and all(comparisons)
+
+    def _row_id_variants(self, number: int) -> set[str]:
+        return {
+            variant for cell in self._cells_with_role(number, ColumnRole.ID) for variant in _id_variants(cell)
+        }
+
+
+def read_roster(path: Path) -> Roster:
+    """Read a roster from a CSV file in any dialect. Raise RosterError."""
+    try:
+        table = read_csv_table(
+            path, lambda lines: sum(role is not None for role in detect_column_roles(lines[0]))
+        )
+        if table is None:
+            table = read_csv_table(
+                path, lambda lines: sum(role is not None for role in _infer_roles_from_cells(lines))
+            )
+            roles = (
+                _infer_roles_from_cells([table.header, *(cells for _, cells in table.rows)])
+                if table
+                else None
+            )
+        else:
+            roles = detect_column_roles(table.header)
+    except TableError as error:
+        raise RosterError(str(error)) from error
+    if table is None:
+        raise RosterError(
+            f"No line of {path} names its columns. Put one above the first learner, as `Name,Email`."
+        )
+    if not table.rows:
+        raise RosterError(
+            f"{path} names nobody: it needs a line with the columns' names, and a line for each learner."
+        )
+    return Roster(table.header, [cells for _, cells in table.rows], roles, table.dialect)
+
+
+def _infer_roles_from_cells(lines: Sequence[Sequence[str]]) -> list[ColumnRole | None]:
+    """Infer the roles of columns with unknown names from their cells, such as a column of email addresses."""
+    header, rows = lines[0], lines[1:]
+    columns = [
+        [row[number].strip() for row in rows if number < len(row) and row[number].strip()]
+        for number in range(len(header))
+    ]
+    roles: list[ColumnRole | None] = [None] * len(header)
+    for number, (name, cells) in enumerate(zip(header, columns, strict=True)):
+        if cells and "@" not in name and all("@" in cell for cell in cells):
+            roles[number] = ColumnRole.ID
+    if any(roles):
+        names = [
+            number
+            for number, cells in enumerate(columns)
+            if roles[number] is None and header[number].strip() and any(map(str.isalpha, "".join(cells)))
+        ]
+        has_several_words = [len(cell.split()) > 1 for cell in columns[names[0]]] if names else []
+        is_full_name = sum(has_several_words) > len(has_several_words) / 2
+        for number, role in zip(
+            names, [ColumnRole.WHOLE] if is_full_name else [ColumnRole.FIRST, ColumnRole.LAST], strict=False
+        ):
+            roles[number] = role
+    return roles
+
+
+def _add_to_index(index: dict[str, set[int]], keys: Iterable[str], number: int) -> None:
+    for key in keys:
+        index.setdefault(key, set()).add(number)
+
+
+def _id_variants(cell: str) -> set[str]:
+    """Return an id and its other forms: an email address without its domain, or a participant's bare number."""
+    match = PARTICIPANT_PATTERN.fullmatch(cell.strip())
+    return {
+        _normalize_id(cell),
+        _normalize_id(cell.partition("@")[0]),
+        _normalize_id(match[1]) if match else "",
+    } - {""}
+
+
+def _normalize_id(cell: str) -> str:
+    """Undo the changes that spreadsheets make to an id: `0042` and `42.0` both become 42."""
+    text = normalize_text(re.sub(r"^(\s*\d+)[.,]0+\s*$", r"\1", cell))
+    return text.lstrip("0") or "0" if text.isdecimal() else text
+
+
+def name_variants(name: str) -> set[str]:
+    """Return the normalized forms of a name, so that `Anna van der Berg` matches `Van der Berg, Anna`."""
+    first, _, last = unicodedata.normalize("NFC", name).casefold().partition(",")
+    words = [*last.split(), *first.split()]
+    rotations = ("".join([*words[index:], *words[:index]]) for index in range(len(words)))
+    return {
+        normalize_text(variant)
+        for order in rotations
+        for variant in (order, order.translate(TRANSLITERATIONS))
+    } - {""}

@@ -1,0 +1,95 @@
+"""Detects rows that a program confirmed but that were never stored."""
+
+from __future__ import annotations
+
+import time
+import uuid
+from collections.abc import Sequence
+from contextlib import suppress
+from itertools import dropwhile
+
+import psycopg
+
+from aurora_lab.emulator.client import client
+from aurora_lab.testing.drill.program import ConfirmedWrite
+from aurora_lab.testing.drill.recorder import Recorder
+
+KEY_SAMPLE_SIZE = 20
+"""The program confirms its first rows before any incident, so they reveal which column has the keys."""
+COMMIT_GRACE_SECONDS = 1.0
+"""A program may confirm a row shortly before its transaction commits."""
+
+
+class LostWriteDetector:
+    """Finds rows that a program has confirmed but that were never stored.
+
+    A row counts as stored if it ever existed, even if it was changed or deleted later. It is looked up in the column
+    that contained the first confirmed keys. A table without such a column can't be checked, because a program may
+    identify its rows in any way.
+    """
+
+    def __init__(self, recorder: Recorder) -> None:
+        self._recorder = recorder
+        self._key_columns: dict[str, str] = {}
+        self.records_pruned = False
+        """Whether records were pruned since the last check.
+
+        Many programs buffer their output, so confirmations of older rows may still arrive.
+        """
+
+    def find_lost_rows(self, confirmed_writes: Sequence[ConfirmedWrite]) -> tuple[list[str], list[str]]:
+        """Return the lost rows, in the form `orders 4711`, and the tables that can't be checked."""
+        keys_by_table: dict[str, dict[str, None]] = {}
+        for write in confirmed_writes:
+            keys_by_table.setdefault(write.table, {})[write.key] = None
+        lost: list[str] = []
+        unchecked: list[str] = []
+        for table, keys in keys_by_table.items():
+            try:
+                lost += [f"{table} {key}" for key in self._missing_keys(table, list(keys))]
+            except (LookupError, client.RegionError, psycopg.Error):
+                unchecked.append(table)  # A very large table may take too long to read.
+        self.records_pruned = False
+        return lost, unchecked
+
+    def _missing_keys(self, table: str, keys: list[str]) -> list[str]:
+        """Return the `keys` that were never stored. Raise LookupError if no column contains the keys."""
+        column, stored = self._find_key_column(table, keys)
+        if self.records_pruned:
+            keys = list(dropwhile(lambda key: key not in stored, keys))
+        missing = [key for key in keys if key not in stored]
+        if missing:
+            time.sleep(COMMIT_GRACE_SECONDS)
+            stored = self._stored_keys(table, column, missing)
+        return [key for key in missing if key not in stored]
+
+    def _find_key_column(self, table: str, keys: list[str]) -> tuple[str, set[str]]:
+        """Return the column that contains the keys, and the keys found in it. Raise LookupError if there is none."""
+        columns = self._recorder.key_columns(table)
+        cached_column = self._key_columns.get(table)
+        if cached_column and (cached_column in columns or not columns):  # the table may have been dropped
+            return cached_column, self._stored_keys(table, cached_column, keys)
+        stored_by_column = {column: self._stored_keys(table, column, keys) for column in columns}
+        best, *other_columns = sorted(columns, key=lambda column: -len(stored_by_column[column])) or [""]
+        sample = keys[:KEY_SAMPLE_SIZE]
+        if not best or 2 * sum(key in stored_by_column[best] for key in sample) < len(sample):
+            raise LookupError(table)
+        # Don't cache a tie: an order's line numbers may equal the keys of the first orders.
+        if not other_columns or len(stored_by_column[best]) > len(stored_by_column[other_columns[0]]):
+            self._key_columns[table] = best
+        return best, stored_by_column[best]
+
+    def _stored_keys(self, table: str, column: str, keys: list[str]) -> set[str]:
+        """Return the `keys` that are, or ever were, in the column, in any spelling."""
+        keys_by_spelling = {spelling: key for key in keys for spelling in _key_spellings(key)}
+        return {
+            keys_by_spelling[value]
+            for value in self._recorder.find_stored_keys(table, column, list(keys_by_spelling))
+        }
+
+
+def _key_spellings(key: str) -> list[str]:
+    """Return a key as the program printed it and, for a UUID, as PostgreSQL prints it."""
+    with suppress(ValueError):
+        return [key, str(uuid.UUID(key))]
+    return [key]

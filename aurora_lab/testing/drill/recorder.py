@@ -1,0 +1,142 @@
+"""The interface for recording a program's writes from the database's side.
+
+`triggers.py` implements it for PostgreSQL and `binlog.py` for MySQL.
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
+from typing import Any, NamedTuple
+
+from aurora_lab.testing.write_probe import DrillProbe
+
+RECORDER_USER = "aurora_lab_drill"
+"""The drill's database user. The schema with its records has the same name."""
+TRANSACTION_WAIT_SECONDS = 2.0
+"""The longest time that an incident waits for a commit or an open transaction to interrupt."""
+MAX_RECORDS = 200_000
+"""Above this number, the records are deleted after an incident."""
+MAX_COMPARED_ROWS = 20_000
+"""The number of rows after an incident that are searched for duplicates."""
+
+RefusalCounter = Callable[[], tuple[int, int]]
+"""Returns the number of the program's writes that a reader refused, and the number of its refused logins."""
+
+
+class RowChange(NamedTuple):
+    """A row that the program has inserted or updated."""
+
+    transaction: str
+    table: str
+    operation: str
+    before: dict[str, Any] | None
+    after: dict[str, Any]
+
+
+class Recorder(ABC):
+    """Records a program's writes from the database's side. All timestamps are Unix times."""
+
+    @abstractmethod
+    def start(self) -> None:
+        """Start recording every write."""
+
+    @abstractmethod
+    def stop(self, history_table: str = "") -> None:
+        """Stop recording. On PostgreSQL, keep the recorded writes in a table named `history_table`, if given."""
+
+    def prepare_for_fault(self) -> None:  # noqa: B027 - most engines need nothing
+        """Keep the next fault from exposing the program to a bug that only the lab's servers have."""
+
+    @abstractmethod
+    def start_probe(self) -> DrillProbe:
+        """Start a probe that tracks when the database accepts writes and when the program writes."""
+
+    @abstractmethod
+    def prune_records(self) -> bool:
+        """Delete the records if there are more than `MAX_RECORDS`, and return whether that happened.
+
+        A program may write millions of rows.
+        """
+
+    # Timing of writes
+
+    @abstractmethod
+    def longest_write_gap(self, begin: float, end: float) -> float:
+        """Return the longest time without a write between `begin` and `end`, in seconds."""
+
+    @abstractmethod
+    def transactions_per_bucket(self, begin: float, end: float, width: float) -> dict[int, int]:
+        """Return the number of committed transactions in each time bucket of `width` seconds, by bucket index."""
+
+    @abstractmethod
+    def steadily_written_tables(self, begin: float, end: float) -> set[str]:
+        """Return the tables that the program wrote to continuously between `begin` and `end`."""
+
+    @abstractmethod
+    def active_tables(self, since: float, baseline_start: float) -> set[str]:
+        """Return the tables written after `since`, or after `baseline_start` by a session that is still open."""
+
+    @abstractmethod
+    def transactions_per_session(self, begin: float, end: float) -> list[int]:
+        """Return the number of committed transactions of each session that wrote between `begin` and `end`."""
+
+    # Contents of writes
+
+    @abstractmethod
+    def row_changes(self, timestamp: float, *, earlier: bool = False) -> Sequence[RowChange]:
+        """Return the first `MAX_COMPARED_ROWS` inserts and updates after `timestamp`.
+
+        With `earlier`, return the last ones before it instead.
+        """
+
+    @abstractmethod
+    def volatile_columns(self, tables: list[str]) -> set[tuple[str, str]]:
+        """Return the (table, column) pairs that differ between retries: keys, computed defaults and times."""
+
+    @abstractmethod
+    def unique_indexes(self, tables: list[str]) -> list[tuple[str, list[str]]]:
+        """Return the table and the columns of each unique index."""
+
+    @abstractmethod
+    def key_columns(self, table: str) -> list[str]:
+        """Return the columns that are part of a unique index."""
+
+    @abstractmethod
+    def find_stored_keys(self, table: str, column: str, keys: list[str]) -> set[str]:
+        """Return the `keys` that are, or ever were, in the column."""
+
+    # Refusals and reads
+
+    @abstractmethod
+    def start_refusal_counter(self) -> RefusalCounter:
+        """Return a function that counts the writes and logins refused from now on."""
+
+    @abstractmethod
+    def table_names(self) -> set[str]:
+        """Return the names of the program's tables and views."""
+
+    @abstractmethod
+    def statement_counts(self, instance: str) -> list[list[Any]]:
+        """Return the text and the number of successful calls of each of the program's statements on an instance."""
+
+    # Fault injection
+
+    @abstractmethod
+    def withhold_commit_acks(self, unacknowledged: set[str]) -> AbstractContextManager[None]:
+        """Return a context in which commits are stored but not acknowledged.
+
+        When it exits, `unacknowledged` contains those transactions.
+        """
+
+    @abstractmethod
+    def interrupt_transaction(self) -> bool:
+        """Terminate a session between its write and its commit, or during the write if it uses autocommit.
+
+        Return whether such a session was found.
+        """
+
+    @abstractmethod
+    def terminate_sessions(self) -> None:
+        """Terminate all of the program's sessions on the writer."""

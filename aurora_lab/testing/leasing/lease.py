@@ -1,0 +1,97 @@
+"""The interface of a database that is leased to a test."""
+
+from __future__ import annotations
+
+import time
+from abc import ABC, abstractmethod
+from collections.abc import Iterator, Mapping
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
+from functools import cached_property
+
+from aurora_lab.emulator.runtime.timeouts import wait_or_raise
+from aurora_lab.testing.drill.recorder import Recorder, RefusalCounter
+
+FIRST_HEARTBEAT_TIMEOUT_SECONDS = 30.0
+CONNECT_TIMEOUT_SECONDS = 10
+
+
+class Lease(ABC):
+    """A database that is leased to a test, with the faults that can be injected into its cluster.
+
+    `LocalLease` uses a temporary region. `AwsLease` uses a cluster on AWS, which supports fewer operations. The
+    fixtures call the public methods by name, and `fixtures.aurora.Aurora` documents them. An unsupported operation
+    raises `UnsupportedIncidentError`.
+    """
+
+    endpoint: str
+    reader_endpoint: str
+
+    def __init__(self, url: str, database: str, cleanup: ExitStack) -> None:
+        """`cleanup` is closed when the lease ends."""
+        self.url, self.database, self.cleanup = url, database, cleanup
+
+    @abstractmethod
+    def reader_url(self) -> str:
+        """Wait until the database exists on the reader, and return the reader endpoint's URL."""
+
+    @abstractmethod
+    def connection_variables(self) -> dict[str, str]:
+        """Return only the environment variables that programs need to connect."""
+
+    @abstractmethod
+    def environment(self, environ: Mapping[str, str]) -> dict[str, str]: ...
+
+    @abstractmethod
+    def with_names(self, environ: Mapping[str, str]) -> list[str]: ...
+
+    @abstractmethod
+    def rds_client_options(self) -> dict[str, str]:
+        """Return the keyword arguments for a boto3 client of the cluster's API."""
+
+    @abstractmethod
+    def token_user(self) -> str: ...
+
+    @abstractmethod
+    def fail_over(self) -> None: ...
+
+    @abstractmethod
+    def crash(self) -> None: ...
+
+    @abstractmethod
+    def lag(self, milliseconds: int) -> AbstractContextManager[None]: ...
+
+    @abstractmethod
+    def keep_old_names(self) -> AbstractContextManager[None]: ...
+
+    @abstractmethod
+    def expire_tokens(self) -> None: ...
+
+    @abstractmethod
+    def _create_recorder(self) -> Recorder: ...
+
+    @abstractmethod
+    def _start_refusal_counter(self) -> RefusalCounter | None:
+        """Start counting refused writes. Return None if the cluster can't count them."""
+
+    @cached_property
+    def _recorder(self) -> Recorder:
+        """The recorder, started on first use. Its objects are dropped along with the database."""
+        recorder = self._create_recorder()
+        recorder.start()
+        return recorder
+
+    @contextmanager
+    def measure(self) -> Iterator[dict[str, float | None]]:
+        """Yield a dictionary that has the fields of `fixtures.aurora.Measured` once the block has ended."""
+        results: dict[str, float | None] = {}
+        count_refusals = self._start_refusal_counter()
+        with closing(self._recorder.start_probe()) as probe:
+            wait_or_raise(lambda: probe.is_up, "the database takes writes", FIRST_HEARTBEAT_TIMEOUT_SECONDS)
+            begin = time.time()
+            yield results
+            end = time.time()
+        results["away"], results["gap"] = (
+            probe.longest_downtime(begin, end),
+            self._recorder.longest_write_gap(begin, end),
+        )
+        results["refused"] = count_refusals()[0] if count_refusals else None

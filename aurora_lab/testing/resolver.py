@@ -1,0 +1,77 @@
+"""Resolves the host names of the region's endpoints in the current Python process.
+
+libpq, psql and psycopg get the router's address from `PGHOSTADDR`. Other drivers (asyncpg, pg8000) call
+`socket.getaddrinfo`, and no DNS server knows these names.
+"""
+
+from __future__ import annotations
+
+import socket
+from contextlib import suppress
+from typing import Any
+
+from aurora_lab.emulator.client.client import RegionError, endpoint_ip_addresses
+from aurora_lab.emulator.controlplane.home import Home, RegionInfo
+from aurora_lab.emulator.endpoints.addresses import LOOPBACK
+from aurora_lab.emulator.endpoints.names import DSQL_DOMAIN, RDS_DOMAIN, normalize_host
+from aurora_lab.testing.port_redirects import fetch_port_redirects
+
+ENDPOINT_SUFFIXES = (f".{RDS_DOMAIN}", f".{DSQL_DOMAIN}")
+REQUEST_TIMEOUT_SECONDS = 5.0
+
+
+class EndpointResolver:
+    """A replacement for `socket.getaddrinfo` that resolves the region's endpoints and delegates other names.
+
+    A name with an AWS suffix may belong to a real database, so the region is queried for every name that isn't
+    cached.
+    """
+
+    def __init__(self, home: Home, fallback: Any) -> None:
+        self.home = home
+        self._fallback = fallback
+        self._cached_region: RegionInfo | None = None
+        self._cached_addresses: dict[str, str] = {}
+
+    def __call__(self, host: Any, port: Any, *args: Any, **kwargs: Any) -> Any:
+        address = self._find_address(host)
+        if address == LOOPBACK:
+            port = self._redirect_port(normalize_host(host), port)
+        return self._fallback(address or host, port, *args, **kwargs)
+
+    def _redirect_port(self, name: str, port: Any) -> Any:
+        """Return the dedicated port of an endpoint that shares its address, or else `port`.
+
+        The result isn't cached, because a recreated cluster gets different ports.
+        """
+        with suppress(RegionError):
+            if (ports := fetch_port_redirects(self.home, REQUEST_TIMEOUT_SECONDS).get(name)) and str(
+                port
+            ) == str(ports[0]):
+                return ports[1]
+        return port
+
+    def _find_address(self, host: Any) -> str | None:
+        """Return the address of one of the region's endpoints, or None for any other name."""
+        if not isinstance(host, str) or not (name := normalize_host(host)).endswith(ENDPOINT_SUFFIXES):
+            return None
+        info = self.home.info()
+        if info is not None and (name not in self._cached_addresses or info != self._cached_region):
+            self._cached_region, self._cached_addresses = info, self._fetch_addresses()
+        return self._cached_addresses.get(name) if info is not None else None
+
+    def _fetch_addresses(self) -> dict[str, str]:
+        try:
+            return endpoint_ip_addresses(self.home, REQUEST_TIMEOUT_SECONDS)
+        except Exception:
+            # If the region fails, names are resolved as usual.
+            return {}
+
+
+def install_resolver(home: Home) -> None:
+    """Patch `socket.getaddrinfo` to resolve the endpoints of the region in `home`."""
+    current: Any = socket.getaddrinfo
+    if isinstance(current, EndpointResolver):
+        current.home = home
+    else:
+        socket.getaddrinfo = EndpointResolver(home, current)
